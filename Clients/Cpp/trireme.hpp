@@ -3,6 +3,7 @@
 #ifndef TRIREME_HPP
 #define TRIREME_HPP
 
+#include <poll.h>
 #include <signal.h>
 #include <trireme.h>
 
@@ -115,15 +116,20 @@ template <class Call, class... Arguments> std::string text(Call call, Arguments.
     }
 }
 
+// Drops the line while nobody reads stderr, since the caller serves clients.
+inline void report_thrown(const char *callback, const char *separator, const char *what) noexcept {
+    pollfd output{2, POLLOUT, 0};
+    if (::poll(&output, 1, 0) == 1) std::fprintf(stderr, "trireme: %s has thrown%s%.2000s\n", callback, separator, what);
+}
 // No exception may cross into the library. Returns whether the body has ended normally.
 template <class Body> bool guarded(const char *callback, Body &&body) noexcept {
     try {
         body();
         return true;
     } catch (const std::exception &thrown) {
-        std::fprintf(stderr, "trireme: %s has thrown: %s\n", callback, thrown.what());
+        report_thrown(callback, ": ", thrown.what());
     } catch (...) {
-        std::fprintf(stderr, "trireme: %s has thrown something that is no std::exception\n", callback);
+        report_thrown(callback, " ", "something that is no std::exception");
     }
     return false;
 }

@@ -517,7 +517,7 @@ def recover(cluster: Cluster) -> None:
 
 
 def snapshot_lacks(cluster: Cluster) -> None:
-    """Member 0 and the others have each taken writes of their own. The restore discards both. Only the others' can be backed up."""
+    """Member 0 and the others have each taken writes of their own. The restore discards both. The others' are backed up."""
     restore_only_first(cluster)
     others = cluster.members[1:]
     cluster.restore(*others)
@@ -532,7 +532,9 @@ def snapshot_lacks(cluster: Cluster) -> None:
     # More than a log holds, so member 0 has to fetch a snapshot.
     for _ in range(120):
         eventually("a long write", lambda: cluster.ask(1, "SET", "probe", secrets.token_bytes(100_000)) == "OK")
-    cluster.refuses(0, "commands that are not in another member's snapshot", "run trireme restore for each")
+    # The second start shows that the foreign snapshot has not replaced this member's state.
+    for _ in range(2):
+        cluster.refuses(0, "commands that are not in another member's snapshot", "run trireme restore for each")
     cluster.run("backup others --allow-stale --data 1")
     cluster.stop(*others)
     cluster.empty(*cluster.members)

@@ -53,6 +53,7 @@ LONG: list[Stage] = [
     slow("growing", "Tests/EndToEnd/growing.sh", "build"),
     slow("directory", "Tests/EndToEnd/directory.sh", "build"),
     slow("advice", "Tests/EndToEnd/advice.sh", "build"),
+    slow("advice-hosts", "Tests/EndToEnd/advice-hosts.sh", "build"),
     slow("budgets", "Tests/EndToEnd/budgets.sh", "build"),
     slow("busy-poll", "Tests/EndToEnd/busy-poll.sh", "build"),
     slow("counts", "make bench-check"),

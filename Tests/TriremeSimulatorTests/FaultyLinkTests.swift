@@ -28,6 +28,11 @@ import TriremeSimulator
         #expect(world.result().violation == nil)
     }
 
+    /// In the first run the faulty sequencer keeps renewing its ballot. In the second, each ballot would name the faulty member.
+    @Test(arguments: [2_064, 5_629] as [UInt64]) func announcedRoundsGoOnToo(seed: UInt64) {
+        #expect(Mix.combined.scenario(seed: seed).run(factory: EngineParticipant.maker()).violation == nil)
+    }
+
     @Test func aSequencerThatOrdersOnlyItsOwnBatchesIsReplacedAndNamed() throws {
         let world = try world(.classic)
         let faulty = FaultyLinks(.kinds([.batch]), .incoming, place: 0).judge(world)

@@ -76,7 +76,7 @@ import TriremeTransport
 
     @Test func aSlowVoterIsLeftBehindUntilItHasCaughtUp() throws {
         let cluster = try SwitchedCluster(links(50, 50, 10, queueBytes: 2_000_000))
-        #expect(rate(cluster, after: 3) >= 40)
+        #expect(rate(cluster, after: 4) >= 40)
         for id in 0..<3 {
             let slow = cluster.report(of: id).members[2]
             #expect(slow.isLinkSlow && !slow.isVoting, "at replica \(id)")

@@ -34,7 +34,7 @@ import Trireme
             #expect(error?.message.hasPrefix("durability is quorumPlus(\(copies));") == true)
         }
         for member in [-1, 1, 256, Int.min, Int.max] { replica.handOver(to: member) }
-        #expect(lines.texts.withLock { $0.count { $0.hasPrefix("warning: handOver(to: ") } } == 5)
+        try await eventually { lines.texts.withLock { $0.count { $0.hasPrefix("warning: handOver(to: ") } } == 5 }
         var client = try replica.client()
         #expect(client.poll(limit: -1) { _, _ in } == 0)
         #expect(try await replica.submit([], timeout: .seconds(Int64.max)) == [])

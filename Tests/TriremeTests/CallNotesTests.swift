@@ -79,6 +79,17 @@ import TriremeRuntime
         #expect(lines(looks: 4, apart: 100).map { $0.contains("paused for at least 0.3 s") } == [true])
     }
 
+    @Test(arguments: [0, 8]) func aReadIsBlamedOnlyForItsOwnTime(step: Int) {
+        let notes = CallNotes()
+        var watch = CallWatch(notes)
+        notes.record(ofThread: 0).enter(MachineCall(.answer))
+        for look in 0..<10 {
+            notes.record(ofThread: 0).note(read: UnsafeRawPointer(bitPattern: 64 + look * step), count: 4)
+            watch.look(now: UInt64(look) * 250_000_000)
+        }
+        #expect(watch.stuck != nil && watch.stuck?.call.read?.address == (step == 0 ? 64 : nil))
+    }
+
     @Test func aStuckCallIsToldEveryThirtySeconds() {
         let notes = CallNotes()
         var watch = CallWatch(notes)

@@ -78,7 +78,7 @@ private func wellReport() -> ReplicaReport {
         #expect(
             lines(report, after: 3).map(\.text) == [
                 "network: replica 1 is heard here, but does not hear this replica; check the link from here to it",
-                "member: replica 2 is slow; check its CPUs and its disk",
+                "member: replica 2 is slow; check its CPUs and its disk, and the network between the two",
             ])
         #expect(
             lines(wellReport()).map(\.text) == [

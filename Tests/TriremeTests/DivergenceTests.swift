@@ -164,6 +164,10 @@ private struct Sum: StateMachine {
         #expect(
             try await first.backup(to: cluster.directory + "/backup").dispute?.contains(
                 "events of this replica and member 2") == true)
+        _ = try await status(of: cluster.replicas[2]!) { $0.members[0].divergence != nil }
+        #expect(await refusal { try await cluster.replicas[2]!.resync() }.contains("only the events differ"))
+        try await cluster.replicas[2]!.resync(from: 0)
+        _ = try await status(of: first) { $0.members[2].divergence == nil }
     }
 
     @Test func aCopyOutvotesNobodyAfterAllHaveRestarted() async throws {

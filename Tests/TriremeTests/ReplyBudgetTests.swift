@@ -123,6 +123,12 @@ extension Client {
             lost += client.endings().errors.count
         }
         #expect(lost == 0)
+        // The commands whose replies were dropped have been executed once.
+        var executed = 0
+        for tag in 0..<(execution == .partitions ? 2 : 1) {
+            executed += Fountain.ending(try await replica.submit(Fountain.request(16, tag: tag)))[1] - 1
+        }
+        #expect(executed == 300)
     }
 
     @Test(arguments: executions)

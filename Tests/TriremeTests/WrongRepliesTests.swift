@@ -50,6 +50,30 @@ import Trireme
         #expect(lines.counts(every: .seconds(60)).contains(said.count) && said[0].contains("in slot "))
     }
 
+    @Test(arguments: [Misbehaving.Act.replyTwice, .replyBytes]) func aCommandWhoseReplyIsLostWasExecutedOnce(
+        act: Misbehaving.Act
+    ) async throws {
+        struct Counting: StateMachine {
+            var inner = Misbehaving()
+            var count = 0
+            func snapshot(to writer: inout SnapshotWriter) throws { try writer.write(count) }
+            mutating func restore(from reader: inout SnapshotReader) throws { count = try reader.read() }
+            var digest: UInt64 { UInt64(count) }
+            mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
+                count += batch.count
+                replies.append(count)
+                inner.apply(batch, replies: &replies)
+            }
+        }
+        cluster.configuration.maximumReplyBytes = 100
+        let replica = try await Replica(
+            cluster.configuration, id: 0, dataDirectory: cluster.directory, format: true, stateMachine: Counting())
+        defer { replica.stop() }
+        let error = await thrown { try await replica.submit(Misbehaving.command(act, 200)) }
+        #expect(error?.message.contains("executed and its reply is lost") == true)
+        #expect(try await replica.submit(Misbehaving.command(.replyBytes, 50)).first == 2)
+    }
+
     @Test func tooFewArePaddedAndLogged() async throws {
         let (replica, lines) = try await start(.fused)
         var client = try replica.client()

@@ -3,6 +3,7 @@
 //! In each, `state` is what [`boxed`] has returned. The library never runs two of them at once for one state.
 use crate::error::{size_of, slice};
 use crate::machine::{Command, Failure, Moment, Piece, Progress, Query, SnapshotWriter, StateMachine, Turn};
+use crate::read_panics;
 use crate::sys::*;
 use std::io::Write;
 use std::os::raw::{c_int, c_void};
@@ -19,6 +20,7 @@ pub(crate) fn boxed<M: StateMachine>(machine: M) -> *mut c_void {
 
 /// All but `create_in_shard`.
 pub(crate) fn of<M: StateMachine>() -> trireme_machine {
+    read_panics::install_hook();
     trireme_machine {
         size: size_of::<trireme_machine>(),
         newest_version: M::NEWEST_VERSION,
@@ -95,14 +97,16 @@ unsafe extern "C" fn apply<M: StateMachine>(state: *mut c_void, batch: *const tr
 }
 
 unsafe extern "C" fn query<M: StateMachine>(state: *const c_void, batch: *const trireme_batch, effects: *mut trireme_effects) {
-    for (data, turn) in turns(&*batch, effects) {
-        let mut query = Query(Turn { wants_reply: true, ..turn });
-        guarded(|| {
-            machine::<M>(state).answer(data, &mut query);
-            query.0.finish();
-        });
-        query.refuse();
-    }
+    read_panics::while_reading(|| {
+        for (data, turn) in turns(&*batch, effects) {
+            let mut query = Query(Turn { wants_reply: true, ..turn });
+            guarded(|| {
+                machine::<M>(state).answer(data, &mut query);
+                query.0.finish();
+            });
+            query.refuse();
+        }
+    })
 }
 
 unsafe extern "C" fn digest<M: StateMachine>(state: *const c_void) -> u64 {

@@ -17,6 +17,7 @@ mod header;
 mod machine;
 mod options;
 mod position;
+mod read_panics;
 mod replica;
 mod request;
 pub mod sys;

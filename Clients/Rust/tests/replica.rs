@@ -204,6 +204,22 @@ fn a_panic_that_changes_nothing_leaves_the_replica_running() {
 }
 
 #[test]
+fn panics_in_reads_do_not_wait_for_a_full_stderr() {
+    let options = alone("unread", "");
+    if let Ok(json) = env::var("UNREAD") {
+        let (_replica, options) = served(Options { cluster_json: Some(json), ..options });
+        let client = Client::connect(&options).unwrap();
+        return (0..1500).for_each(|_| assert_eq!(client.read("panic").wait().unwrap_err().code(), Code::InvalidArgument));
+    }
+    let mut command = process::Command::new(env::current_exe().unwrap());
+    command.args(["--nocapture", "panics_in_reads"]).env("UNREAD", options.cluster_json.unwrap());
+    let mut child = command.stdout(process::Stdio::null()).stderr(process::Stdio::piped()).spawn().unwrap();
+    assert!(child.wait().unwrap().success());
+    let said = String::from_utf8(child.wait_with_output().unwrap().stderr).unwrap();
+    assert!((1..1500).contains(&said.matches("panicked at").count()), "{said}");
+}
+
+#[test]
 fn a_panic_in_apply_aborts_the_process() {
     let options = alone("poisoned", "");
     if let Ok(json) = env::var("POISONED") {

@@ -267,7 +267,7 @@ extension ReplicaHost {
         }
         return Survival.sentence(
             quorums, heard: report.healthyVoters, witnesses: report.shape.stateless,
-            announced: configuration.announcedMembers)
+            announced: configuration.announcedMembers) + report.warningOfDispute
     }
 
     /// Its paths are absolute, so that they mean the same in a file elsewhere.

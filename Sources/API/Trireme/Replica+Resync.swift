@@ -61,12 +61,15 @@ extension ReplicaHost {
         guard report.members.contains(where: \.state.differs) else {
             return "no member's state is known to differ from this replica's, so nothing was changed"
         }
+        guard report.members.contains(where: \.stateWithoutEvents.differs) else {
+            return "only the events differ, so nothing was changed: name the member whose events are right with --from"
+        }
         guard outvoted.isEmpty || report.members[report.me].isOutvoted else {
             return
                 "this replica's state is not outvoted, so nothing was changed: resync replica \(list(outvoted)) instead"
         }
         return
-            "no majority of the members is known to agree on a state: bring back those that are down, or name the member whose state is right "
+            "no majority of the members is known to agree on a state: bring back any that are down, or name the member whose state is right "
             + "with --from"
     }
 

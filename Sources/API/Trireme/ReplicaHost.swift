@@ -78,9 +78,13 @@ package final class ReplicaHost: Sendable {
         var chosen = try ReactorOptions(
             configuration, replica: replica, dataDirectory: dataDirectory, format: format, countersPath: countersPath,
             newestVersion: machine.newestVersion, replicasHere: replicasHere, logger: logger)
-        let keys = try ReplicaKeys(configuration, logger: logger)
+        let log = try ReplicaLog(logger, wording: wording, threadPrefix: chosen.threadPrefix)
+        // What the start has to say comes before its result.
+        defer { log.flush() }
+        let keys = try ReplicaKeys(configuration, logger: log.relayed)
         chosen.network.keys = keys?.ring
-        try checkFileSystem(configuration, dataDirectory: dataDirectory, logDevice: chosen.logDevice, logger: logger)
+        try checkFileSystem(
+            configuration, dataDirectory: dataDirectory, logDevice: chosen.logDevice, logger: log.relayed)
         if !joins, let refusal = chosen.identity.refusalOfEmptyStart(at: dataDirectory, format: format) {
             throw TriremeError(RuntimeError(refusal))
         }
@@ -92,7 +96,6 @@ package final class ReplicaHost: Sendable {
         if let placement { chosen.placement = placement }
         if load == nil { chosen.engine.clients = ClientGateway.ports }
         let choice = chosen.chooseExecution(isWitness ? .fused : configuration.execution, partitions: machine.count)
-        let log = try ReplicaLog(logger, wording: wording, threadPrefix: chosen.threadPrefix)
         let calls = CallNotes()
         chosen.tell = log.tell
         schemas.keep(in: dataDirectory, of: configuration.clusterID, tell: log.tell)
@@ -106,8 +109,6 @@ package final class ReplicaHost: Sendable {
         chosen.onFilesOpen = fileGuard.begin
         let options = chosen
         let made = Made()
-        // What the start has to say comes before its result.
-        defer { log.flush() }
         let relay = try Relay(name: options.threadPrefix + "-tasks")
         let life = Life { error in
             guard let onFailure else { return }
@@ -329,9 +330,12 @@ package final class ReplicaHost: Sendable {
     package var hasEnded: Bool { reactor.hasEnded || ending.isAbandoned }
     /// Whether a stop has given up on threads that still run.
     package var isLeftBehind: Bool { ending.isAbandoned && !reactor.hasEnded }
+    /// The embedder hears of a failure before its stop returns, unless its logger or its callback hangs.
+    private func awaitNotice() { if failure != nil { relay.flush(milliseconds: 2_000) } }
     package func stop() {
         for chore in chores { chore.cancel() }
         ending.stop()
+        awaitNotice()
         operatorAccess.close()
     }
     /// Refuses new commands, and waits until those in flight have their outcomes, or until the deadline on the monotonic clock.
@@ -347,6 +351,7 @@ package final class ReplicaHost: Sendable {
     func stop(by deadline: UInt64) {
         for chore in chores { chore.cancel() }
         ending.stop(by: deadline)
+        awaitNotice()
         operatorAccess.close()
         feeds.close()
     }

@@ -102,7 +102,7 @@ extension TransactionRefusal {
             case .occupied:
                 (
                     .invalidArgument,
-                    "shard \(shard) has keys of these ranges and does not own them: remove those through its clientPort, or restore a whole backup of all shards",
+                    "shard \(shard) has keys of these ranges and does not own them: remove those with the client that wrote them through its clientPort, or restore a backup of all shards from before they were written",
                     false
                 )
             case .fenced:

@@ -32,6 +32,16 @@ static void sleep_milliseconds(long count) {
     while (nanosleep(&time, &time) != 0 && errno == EINTR) continue;  // not a site: it runs in a handler
 }
 
+// That allocates, and the crash may have left the allocator locked. The process must end even then.
+static void tell_own_client(const trm_read *read) {
+    struct sigevent end = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGKILL};
+    timer_t timer;
+    if (timer_create(CLOCK_MONOTONIC, &end, &timer) != 0) return;
+    timer_settime(timer, 0, &(struct itimerspec){.it_value.tv_sec = 2}, NULL);
+    read->tell(read->listener);
+    timer_delete(timer);
+}
+
 static void name_read(void) {
     thread_note *note = pthread_getspecific(key);
     if (!note || !note->read.bytes) return;
@@ -42,7 +52,7 @@ static void name_read(void) {
     }
     // One crash may raise several signals.
     note->read.bytes = NULL;
-    if (note->read.tell) note->read.tell(note->read.listener);
+    if (note->read.tell) tell_own_client(&note->read);
     for (int i = 0; i < 100 && !__atomic_load_n(&is_seen, __ATOMIC_SEQ_CST); i++) sleep_milliseconds(10);
     sleep_milliseconds(250);
     // The program's own handler may still save the process.
@@ -88,6 +98,7 @@ static bool is_of_runtime(const struct sigaction *action) {
 static void install(void) {
     if (pthread_key_create(&key, end_thread) != 0) return;
     has_key = true;
+    atexit(name_read);
     const int crashes[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT};
     for (size_t i = 0; i < sizeof crashes / sizeof *crashes; i++) {
         struct sigaction *next = &former[crashes[i]];

@@ -3,12 +3,19 @@
 public enum Advice {
     /// Of a member that runs and may have forgotten what binds it (PROTOCOL §9): the end of a sentence.
     public static let forgottenMember =
-        "they count again by themselves once the members that have forgotten nothing are a quorum"
+        "they count again by themselves once the members that have forgotten nothing are a quorum; if too few of those are left for good, \(staleBackup)"
+    /// The way out where lost votes cannot be readmitted: the end of a sentence.
+    public static let staleBackup: String =
+        "stop the clients, run trireme backup --allow-stale at a member that has lost nothing, and restore it as a new cluster"
+    /// Follows any advice to give up a directory that still works: whole sentences.
+    public static let beforeEmptying: String =
+        "If this member alone is a quorum, as with two voters, the others could not readmit it: first run trireme member quorums. "
+        + "If it is the only member, back up and restore instead"
     /// Of a member whose data directory cannot be used any more: the end of a sentence.
     public static let lostDirectory =
         "if its data cannot be brought back, empty the directory and start this member once with --join, never with --format: it would vote "
         + "again without knowing what it has promised. Keep a copy of what is left until its votes count again, since that needs the other "
-        + "members' data"
+        + "members' data. If no other member has the data, restore a backup instead"
 
     /// Why a replica ends whose seat is vacant.
     public static func removed(_ member: ReplicaID) -> String {

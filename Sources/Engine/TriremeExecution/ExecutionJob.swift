@@ -57,7 +57,8 @@ struct ExecutionJob {
     /// Gives `call` these commands or reads as one batch. Remote reads come one by one, so that a crash names the read that has caused it.
     @inline(__always)
     func forEachCall(
-        _ bytes: UnsafeRawBufferPointer, count: Int, origins: CommandOrigins, _ call: (borrowing CommandBatch) -> Void
+        _ bytes: UnsafeRawBufferPointer, count: Int, origins: CommandOrigins, _ record: CallRecord,
+        _ call: (borrowing CommandBatch) -> Void
     ) {
         let note = isRemote ? trm_reads_note() : nil
         var (rest, done) = (bytes, 0)
@@ -69,6 +70,7 @@ struct ExecutionJob {
                 (note.pointee.bytes, note.pointee.count) = (
                     rest.baseAddress?.advanced(by: CommandLayout.headerBytes), length
                 )
+                record.note(read: note.pointee.bytes, count: length)
                 rest = UnsafeRawBufferPointer(rebasing: rest[part.count...])
             }
             call(commands(part, count: taken, origins: done == 0 ? origins : origins.dropFirst(done)))

@@ -139,7 +139,7 @@ final class PartitionWorker {
         to partition: Int
     ) {
         let replies = crew.replies(of: next, partition: partition)
-        job.pointee.forEachCall(bytes, count: count, origins: origins) { batch in
+        job.pointee.forEachCall(bytes, count: count, origins: origins, record) { batch in
             replies.pointee.beginBatch(count: batch.count, isWanted: job.pointee.isWanted, excess: job.pointee.excess)
             if job.pointee.isReads {
                 crew.state.machines[partition].answer(queries: batch, replies: &replies.pointee)
@@ -164,7 +164,8 @@ final class PartitionWorker {
             isUnderWay = true
             (index, offset, found) = (0, 0, 0)
             let router = crew.state.router!
-            job.pointee.forEachCall(job.pointee.payload, count: job.pointee.count, origins: job.pointee.origins) {
+            job.pointee.forEachCall(job.pointee.payload, count: job.pointee.count, origins: job.pointee.origins, record)
+            {
                 batch in
                 found +=
                     job.pointee.isReads
@@ -256,7 +257,7 @@ final class PartitionWorker {
         isAtCrossing = false
         guard number == 0 else { return }
         let replies = crew.replies(of: next, partition: crew.state.count)
-        job.pointee.forEachCall(run.bytes, count: run.count, origins: run.origins) { batch in
+        job.pointee.forEachCall(run.bytes, count: run.count, origins: run.origins, record) { batch in
             replies.pointee.beginBatch(count: batch.count, isWanted: job.pointee.isWanted, excess: job.pointee.excess)
             if job.pointee.isReads {
                 crew.state.router!.answer(batch, from: crew.state.machines, replies: &replies.pointee)

@@ -221,7 +221,7 @@ package final class StateMachineHost: Application {
         // What an `apply` has said of expiry does not count.
         replies.removeAll()
         record.enter(call)
-        job.forEachCall(reads.payload, count: reads.count, origins: job.origins) { queries in
+        job.forEachCall(reads.payload, count: reads.count, origins: job.origins, record) { queries in
             replies.beginBatch(count: queries.count, isWanted: true, excess: job.excess)
             state.machines[0].answer(queries: queries, replies: &replies)
             replies.check(rules, slot: reads.slot)

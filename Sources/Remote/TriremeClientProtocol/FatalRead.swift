@@ -1,11 +1,11 @@
-// Names a read that has crashed a replica (docs/reference/client-protocol.md).
+// Names a read that has crashed or stalled a replica (docs/reference/client-protocol.md).
 import TriremeConfiguration
 
 /// Every client of the replica gets it, so it has a hash and not the read's bytes.
 package struct FatalRead: Equatable, Sendable {
     package static let error: TriremeError = TriremeError(
         .stateMachine,
-        "the read has crashed the state machine of a replica, so it goes to no other one: fix the read or the state machine"
+        "the read has crashed or stalled the state machine of a replica, so it goes to no other one: fix the read or the state machine"
     )
 
     let length: Int

@@ -39,8 +39,8 @@ package enum ReplicaMessage {
     case schemas([ServiceSchema.Stored])
     /// The outcome of one request, and of all its copies.
     case refusal(RequestQueue, ServiceRefusal)
-    /// The replica's last message.
-    case crashed(FatalRead)
+    /// The replica is stuck in this read, or crashes in it.
+    case fatalRead(FatalRead)
 
     private static let schemaWire: Wire<[ServiceSchema.Stored]> = TransactionCoding.wire()
     static let repliesKind: UInt32 = 19
@@ -81,7 +81,7 @@ package enum ReplicaMessage {
             }
             self = .schemas(schemas)
         case 28: self = .refusal(try Self.queue(&fields), try Self.refusal(&fields))
-        case 29: self = .crashed(FatalRead(length: Int(try fields.u32()), hash: try fields.u64()))
+        case 29: self = .fatalRead(FatalRead(length: Int(try fields.u32()), hash: try fields.u64()))
         default: throw Malformed("a message is of kind \(kind), and a replica's kinds are 16 to 29")
         }
         try fields.finish()
@@ -162,7 +162,7 @@ package enum ReplicaMessage {
                 out.append((error.cause as? TrimmedFeed)?.oldest)
             }
         case .goodbye(let error): out.message(24) { out.append(error) }
-        case .crashed(let read):
+        case .fatalRead(let read):
             out.message(29) {
                 out.append(UInt32(read.length))
                 out.append(read.hash)

@@ -1,4 +1,5 @@
 // What a listener tells its clients unasked: whether the replica is ready, its clock, the members and the schema. The listener's thread.
+import Glibc
 import Trireme
 import TriremeClientProtocol
 import TriremeExecution
@@ -20,6 +21,8 @@ struct Bulletin {
     private var edition: Int = 0
 
     private var schema: SchemaEdition?
+    /// The remote read in which the state machine is stuck.
+    private var stuckRead: FatalRead?
     private let older: OlderClients?
 
     init(_ host: ReplicaHost, address: String) {
@@ -42,6 +45,15 @@ struct Bulletin {
         if present != members { (members, edition) = (present, edition + 1) }
         schema = host.schemas?.edition
         health = report.readiness == .ready ? .ready : report.readiness == .stuck ? .stuck : .notReady
+        stuckRead = report.stuck?.call.read.flatMap(Self.copy).map { FatalRead($0) }
+    }
+    /// The kernel copies it, since the call may have returned and freed that memory.
+    private static func copy(_ read: (address: UInt64, count: Int)) -> [UInt8]? {
+        let memory = open("/proc/self/mem", O_RDONLY | O_CLOEXEC)
+        guard memory >= 0 else { return nil }
+        defer { close(memory) }
+        var bytes = [UInt8](repeating: 0, count: read.count)
+        return pread(memory, &bytes, read.count, off_t(clamping: read.address)) == read.count ? bytes : nil
     }
 
     /// What a goodbye says. It names no request, since the client's earlier copies may have been executed.
@@ -80,6 +92,9 @@ struct Bulletin {
         }
         if told.edition != edition { connection.send(.members(members)) }
         if hasOtherSchema { sendSchemas(to: connection) }
+        if let stuckRead, connection.version >= ClientProtocol.fatalReadVersion {
+            connection.send(.fatalRead(stuckRead))
+        }
         connection.send(.status(health, clock: monotonicNanoseconds() / 1_000))
         connection.told = self.told
         return true

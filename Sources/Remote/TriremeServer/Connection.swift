@@ -41,6 +41,8 @@ final class Connection {
     @exclusivity(unchecked) var inFlight: InlineArray<6, Int> = InlineArray(repeating: 0)
     /// Items of the first message in the input that are submitted or refused.
     var itemsDone: Int = 0
+    /// The queue of that message, if it has reads.
+    var readQueue: RequestQueue = .linearizable
     /// That message waits for room, so nothing more is read.
     var isHeld: Bool = false
     /// Its share of the memory for large messages.
@@ -106,13 +108,14 @@ final class Connection {
 
     /// A client of an older version would send the read to the next replica. Any of its reads may be that one, so all fail.
     func leave(after read: FatalRead) {
-        guard stage != .open || version < ClientProtocol.fatalReadVersion else { return leave(with: .crashed(read)) }
+        defer { dismiss(TriremeError(.unavailable, "it has crashed in a read")) }
+        guard stage == .open else { return }
+        guard version < ClientProtocol.fatalReadVersion else { return send(.fatalRead(read)) }
         let error = TriremeError(
             .stateMachine, "this read or another one has crashed the state machine of a replica: its log says which")
         for queue in RequestQueue.allCases where queue.isRead {
             for _ in 0..<inFlight[queue.index] { fail(queue, error, mayBeExecuted: false) }
         }
-        dismiss(TriremeError(.unavailable, "it has crashed in a read"))
     }
 
     // MARK: Requests

@@ -52,6 +52,7 @@ final class Requests {
                     items.bytes, each: items.each, id: header.session == 0 ? nil : id, deadline: deadline, tag: 0)
             }
         case .reads(let strength, let items):
+            connection.readQueue = RequestQueue(strength)
             return submit(items, to: RequestQueue(strength), from: connection) {
                 (client, items, _) throws(TriremeError) in
                 try client.submitRead(first(of: items, from: connection, isQuery: true), strength, tag: 0)
@@ -109,6 +110,7 @@ final class Requests {
             return
         }
         let read = trm_reads_fatal()
+        connection.inFlight[connection.readQueue.index] += 1
         connection.leave(after: FatalRead(UnsafeRawBufferPointer(start: read.bytes, count: read.count)))
         try? connection.stream.flush()
     }

@@ -203,6 +203,41 @@ import TriremeCore
         #expect(Set(entries.map(\.hash62) + [Entry.nothing.hash62]).count == 5)
     }
 
+    // ◆
+    @Test func aQuorumOfSilentFoundersHoldsTheRaiseBack() {
+        let newer = Versions(level: Versions.shortLevelMaximum, machine: 1)
+        let single = Single(offers: newer)
+        let ballot = single.stand()
+        for member in 1...2 { hear(single, member, offers: newer) }
+        _ = single.turn(milliseconds: 60)
+        single.durable()
+        single.sendPromise(ballot, from: 1)
+        #expect(single.turn(milliseconds: 1).proposals.isEmpty && single.core.election.role == .sequencer)
+    }
+    @Test func theFirstCutWaitsWhileSilentFoundersHoldTheRaiseBack() {
+        let single = Single(offers: Versions(level: Versions.shortLevelMaximum, machine: 2))
+        let ballot = single.stand()
+        for member in 1...2 { hear(single, member, offers: Versions(level: Versions.shortLevelMaximum, machine: 1)) }
+        _ = single.turn(milliseconds: 60)
+        single.durable()
+        single.sendPromise(ballot, from: 1)
+        single.append(batch(0, 1))
+        #expect(single.turn(milliseconds: 1).proposals.isEmpty && single.core.election.role == .sequencer)
+    }
+    @Test func anOlderFounderThatLearnsNothingDelaysTheFirstCutOnlyBriefly() {
+        let single = sequencer(offers: Versions(level: 2, machine: 2), isNew: true)
+        for member in 1...2 { hear(single, member, offers: Self.second) }
+        _ = single.turn()
+        decide(single, 1)
+        single.append(batch(0, 1))
+        let proposals = (0..<450).flatMap { _ in
+            for member in 1...2 {
+                single.echo(from: member) { ($0.knows, $0.commitIndex) = (Self.second, member == 1 ? 1 : 0) }
+            }
+            return single.turn(milliseconds: 1).proposals
+        }
+        #expect(proposals.contains { $0.entry.kind == .cut })
+    }
     // ◆ A founder of an older release keeps its say.
     @Test(arguments: [4, Versions.shortLevelMaximum]) func aFounderThatFallsSilentHoldsNoRaiseBack(told: UInt8) {
         let newer = Versions(level: Versions.shortLevelMaximum, machine: 1)

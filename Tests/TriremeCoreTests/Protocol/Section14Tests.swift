@@ -232,6 +232,26 @@ func b(_ round: UInt32, _ owner: Int, of named: Int...) -> Ballot {
 
     // MARK: What it is for
 
+    /// After a ballot that names nobody, three of five could not elect again.
+    @Test(arguments: [0, 2]) func aSetbackEndsTheNamingOnlyWhileAWholeQ1CanVote(down: Int) {
+        let cluster = Cluster(5, q1: 4, q2: 2, seed: 5, announced: 2)
+        cluster.run(milliseconds: 400)
+        let node = cluster.nodes.first { $0.core.election.role == .sequencer }!
+        let named = node.core.election.currentBallot.announced.members
+        for i in (0..<5).filter({ !named.contains($0) }).prefix(down) { cluster.crash(i) }
+        cluster.run(milliseconds: 2_000)
+        let failing = node.core.election.currentBallot
+        cluster.seal(named[0])
+        // No disk completes a write.
+        for _ in 0..<2_000 {
+            cluster.advance(milliseconds: 1)
+            _ = cluster.deliver { _ in true }
+        }
+        cluster.run(milliseconds: 2_000)
+        let next = cluster.nodes.first { $0.isUp && $0.core.election.role == .sequencer }?.core.election.currentBallot
+        #expect(next != failing && next?.announced.count == down)
+    }
+
     /// Five replicas of which four were needed to elect: three go on, as long as one of those named is among them.
     @Test(arguments: [([0, 1], false), ([0, 3], true), ([3, 4], true), ([0, 2, 3], false)])
     func threeOfFiveGoOn(_ crashing: [Int], _ goesOn: Bool) {

@@ -37,5 +37,8 @@ private struct Empty<Item>: MovableService {
         let error = #expect(throws: TriremeError.self) { try start(Changed.self) }
         #expect(error?.message.contains("Contents does not fit") == true)
         try start(Grown.self)
+        #expect(throws: TriremeError.self) { try start(Changed.self) }
+        unlink(directory + "/contents")
+        try start(Changed.self)
     }
 }

@@ -284,5 +284,25 @@ import TriremeClient
         try await new.submit(.reset)
         #expect(try await new.events(after: nil).take(1).map(\.value.slot) == [first.position.slot])
     }
+
+    @Test func deletingTheRecordsAsAdvisedKeepsTheState() async throws {
+        let cluster = TestCluster(members: 1)
+        func forget() {
+            cluster.stop(0)
+            for file in ["schema", "service"] { unlink("\(cluster.directory)/0/\(file)") }
+        }
+        cluster.configuration.level = 12
+        try await cluster.start(0, format: true, service: Tills.First()).submit(.book(account: 7, cents: 100, .eur))
+        _ = await thrown { try await cluster.replicas[0]!.submit(Wire().encode(additions[0])) }
+        cluster.configuration.level = nil
+        let first = try await cluster.restart(0, as: Tills.First())
+        try await cluster.awaitEdition(1)
+        try await first.submit(.reset)
+        forget()
+        let wrong = try await cluster.start(0, service: Grown())
+        try await eventually { wrong.raw.failure?.contains("delete the files schema and service") == true }
+        forget()
+        #expect(try await cluster.start(0, service: Tills.First()).query(7) == 100)
+    }
 }
 extension String: Tills.Zero { static var zero: String { "" } }

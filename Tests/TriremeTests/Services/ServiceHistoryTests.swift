@@ -106,4 +106,16 @@ private struct Market<Command: Release, Since: Release>: TransactionalService {
         cluster.stop(0)
         #expect(try await cluster.start(0, service: Shop<First>()).submit(.swap([:])) == 99)
     }
+
+    @Test func deletingTheRecordAsAdvisedKeepsTheState() async throws {
+        let cluster = TestCluster(members: 1)
+        cluster.configuration.level = 13
+        let old = try await cluster.start(0, format: true, service: Shop<First>())
+        try await old.submit(.buy(seat: 1, price: 2))
+        _ = try await old.raw.snapshot()
+        #expect(
+            await thrown { try await cluster.restart(0, as: Shop<Longer>()) }?.message.contains("or delete") == true)
+        unlink(cluster.directory + "/0/service")
+        #expect(try await cluster.restart(0, as: Shop<Longer>()).submit(.swap([:])) == 98)
+    }
 }

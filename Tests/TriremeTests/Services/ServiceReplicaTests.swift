@@ -155,4 +155,23 @@ import Trireme
         let replica = try await cluster.start(0, service: Verbose())
         #expect(await code { for try await _ in replica.events(after: nil) { break } } == .unsupportedVersion)
     }
+
+    private struct DeepEvents: ReplicatedService {
+        indirect enum Event: Equatable, Sendable {
+            case end(Int)
+            case more(Event)
+        }
+        mutating func execute(_ depth: Int, in context: inout Context) {
+            context.emit((0..<depth).reduce(Event.end(depth)) { inner, _ in .more(inner) })
+        }
+    }
+    @Test func aConsumerGoesOnAfterAnEventThatNestsTooDeep() async throws {
+        let cluster = TestCluster(members: 1)
+        let replica = try await cluster.found(DeepEvents())[0]
+        for depth in [0, 100, 1] { try await replica.submit(depth) }
+        #expect(try await replica.events(after: nil).take(1).map(\.value) == [.end(0)])
+        let error = await thrown { try await replica.events(after: nil).take(2) }
+        let lost = try #require(error?.cause as? TrimmedFeed)
+        #expect(try await replica.events(after: lost.oldest).take(1).map(\.value) == [.more(.end(1))])
+    }
 }

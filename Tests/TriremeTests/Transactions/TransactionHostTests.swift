@@ -76,6 +76,16 @@ extension ShardHostTests {
             try await host.submit(.init(account: 7, amount: 30_000_000))
             let load = Task { while true { _ = try await TransactionExamples.transfer(at: host) } }
             try await eventually { try await host.query(8, timeout: .seconds(60)) > 0 }
+            let lapse = await thrown {
+                try await host.pausingTransactions(atMost: .milliseconds(1)) {
+                    for (shard, replica) in host.raw.replicas {
+                        _ = try await replica.backup(to: "\(old.directory)/shard-\(shard)")
+                    }
+                    _ = try await TransactionExamples.transfer(at: host)
+                }
+            }
+            #expect(lapse?.message.contains("discard them") == true)
+            for shard in 0..<2 { unlink("\(old.directory)/shard-\(shard)") }
             try await TransactionExamples.backUp(host, to: old.directory)
             load.cancel()
             host.stop()

@@ -136,7 +136,7 @@ package final class ReplicaControl: @unchecked Sendable {
             host.allowReadmission()
             if report.isInNewestEpoch, report.quorums?.isAnyQuorum(alone: ReplicaID(report.me)) == true {
                 return
-                    "this replica alone is a quorum, so the others cannot readmit it: take a backup at another member, and restore it as a new cluster"
+                    "this replica alone is a quorum, so the others cannot readmit it: \(Advice.staleBackup)"
             }
             return "this replica's votes count again once the members that vote are a quorum, and have readmitted it"
         case "resync":

@@ -1,5 +1,6 @@
 // The way of a replica's log lines to the embedder's logger, which may be slow, block, or start threads.
 import Dispatch
+import Glibc
 import Logging
 import Synchronization
 import TriremeRuntime
@@ -85,6 +86,7 @@ package final class ReplicaLog: Sendable {
     package var hasBacklog: Bool { relay.backlog > 0 }
     package func flush() {
         relay.flush(milliseconds: Self.flushMilliseconds)
+        for _ in 0..<Self.flushMilliseconds where lateLines.withLock({ $0 ?? 0 }) > 0 { usleep(1_000) }
         (logger.handler as? Handler)?.log.flush()
     }
     package func close() {

@@ -27,14 +27,18 @@ struct LaneWatch {
     private(set) var isStarved: Bool = false
     private var forOthers: InlineArray<16, Wait> = InlineArray(repeating: Wait())
     private var forOrder: InlineArray<16, Wait> = InlineArray(repeating: Wait())
+    private var isRenewal: Bool = false
     private var reviewedAt: UInt64 = 0
 
     private static func period(_ timing: Timing) -> UInt64 { timing.stuckNanoseconds / 16 }
     @inline(__always)
     func isDue(_ timing: Timing, now: UInt64) -> Bool { now > reviewedAt + Self.period(timing) }
 
-    /// A new sequencer gets its whole timeout.
-    mutating func beginTerm() { (forOrder, isStarved) = (InlineArray(repeating: Wait()), false) }
+    /// A new sequencer gets its whole timeout. One that only renews its ballot does not, or it could do so for ever.
+    mutating func beginBallot(isRenewal: Bool) {
+        self.isRenewal = isRenewal
+        if !isRenewal { (forOrder, isStarved) = (InlineArray(repeating: Wait()), false) }
+    }
 
     @inline(never)
     func reviewed(_ core: borrowing ReplicaCore) -> LaneWatch {
@@ -45,13 +49,15 @@ struct LaneWatch {
         for member in core.membership.others where core.timeouts.silence(of: member, now: core.now) < stuck / 4 {
             heard.insert(member)
         }
+        // Phase 1 has its own writes and round trips, which the stuck timeout does not cover.
+        let ordering = core.sequencer != nil ? elapsed : isRenewal ? elapsed / 2 : 0
         for lane in core.membership.all {
             let (unsent, unordered) = Self.waits(of: lane, among: heard, core)
             if next.forOthers[lane.index].isOver(at: unsent, elapsed: elapsed, timeout: stuck / 2) {
                 next.unsent.insert(lane)
             }
             if next.forOrder[lane.index].isOver(
-                at: unordered, elapsed: core.sequencer == nil ? 0 : elapsed, timeout: stuck)
+                at: unordered, elapsed: ordering, timeout: stuck)
             {
                 next.isStarved = true
             }

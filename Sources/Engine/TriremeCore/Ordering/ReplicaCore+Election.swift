@@ -73,7 +73,8 @@ extension ReplicaCore {
     }
     @inline(never)
     private mutating func sawHigher(_ ballot: Ballot) {
-        if ballot.owner != election.currentBallot.owner || isSuspecting { laneWatch.beginTerm() }
+        let former = election.currentBallot
+        laneWatch.beginBallot(isRenewal: !former.isNone && ballot.owner == former.owner && setbacks.failed != former)
         election.currentBallot = ballot
         election.proposedFirst = .max
         election.proposedLast = 0
@@ -262,6 +263,7 @@ extension ReplicaCore {
         let isWary = setbacks.failed == election.currentBallot || !laneWatch.unsent.isEmpty
         saw(ballot)
         if kind == nil, configuration.ordering == .fast, ballot.kind == .classic { fast.interruption = ballot }
+        if configuration.announced > 0, avoidsNames { setbacks.unannounced = ballot }
         election.role = .candidate
         election.calmUntil = 0
         election.candidacies += 1
@@ -314,6 +316,11 @@ extension ReplicaCore {
         for member in candidacy.promised where member == me || fetchPromised(by: member) { backed.insert(member) }
         if suffices(backed) {
             candidacy.keep(only: backed)
+            return true
+        }
+        let rest = candidacy.promised.subtracting(laneWatch.unsent.subtracting(backed))
+        if rest != candidacy.promised, suffices(rest) {
+            candidacy.keep(only: rest)
             return true
         }
         let expected = voters.union(candidacy.promised)

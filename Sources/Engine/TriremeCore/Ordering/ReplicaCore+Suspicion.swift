@@ -77,9 +77,9 @@ extension ReplicaCore {
     mutating func noteFailedBallot() {
         // The owner may only have picked a vote that nobody can repeat, or have waited for a voter that catches up.
         let isExplained = !laneWatch.unsent.isEmpty || !membership.quorums.isClassic(voters.intersection(caughtUp))
-        setbacks.noteFailure(
-            of: election.currentBallot, isShared: election.currentBallot.kind == .fast || election.isRotating,
-            isOwnersFault: !isExplained, now: now)
+        let ballot = election.currentBallot
+        let needsAnyQ2 = ballot.kind == .classic && !election.isRotating && ballot.announced.isEmpty
+        setbacks.noteFailure(of: ballot, isOwnersFault: needsAnyQ2 && !isExplained, now: now)
     }
 
     mutating func watch() {

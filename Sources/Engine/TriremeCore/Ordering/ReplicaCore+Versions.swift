@@ -28,18 +28,12 @@ extension ReplicaCore {
     /// come back with an older program ◆.
     var versionsToRaise: Versions? {
         let inForce = learner.committed.versions
-        guard !inForce.covers(configuration.offers) else { return nil }
+        guard !inForce.covers(configuration.offers), !needsLateFounders else { return nil }
         var known = configuration.offers
         for member in membership.others {
             let peer = peers + member.index
             if isFounding, isLate(founder: member) {
-                // Until it has seen the cluster version rise, every recent release tells the same. Anything else is its real limit ◆.
-                let told = peer.pointee.status.knows
-                if peer.pointee.heardAt > 0,
-                    told.level != Versions.shortLevelMaximum || peer.pointee.status.commitIndex > 0
-                {
-                    known.meet(told)
-                }
+                if hasToldLimit(member) { known.meet(peer.pointee.status.knows) }
                 // Its build may lack LZ4, and compression can begin later as well ◆.
                 known.compresses = false
                 continue
@@ -58,13 +52,33 @@ extension ReplicaCore {
         return known == inForce || known == sequencing.versions ? nil : known
     }
 
-    /// Longer than a round trip to any site. The timeouts follow only the nearest quorum.
-    private var founderWait: UInt64 { 2 * timeouts.stuck }
+    /// Longer than a round trip to any site. But waiting batches must not make the sequencer look stuck.
+    private var founderWait: UInt64 { timeouts.stuck * 3 / 4 }
     /// Whether a founder is silent, or does not learn what is decided.
     private func isLate(founder member: ReplicaID) -> Bool {
         !isPresent(member) || now - peers[member.index].heardAt > timing.suspicionNanoseconds
             || status(of: member).pointee.commitIndex < learner.commitIndex
-                && now - learner.lastCommitAt > founderWait
+                && isLearningOverdue
+    }
+    /// A slow first decision leaves less time, so that the raise still precedes the first cut.
+    private var isLearningOverdue: Bool {
+        now - learner.lastCommitAt > (now - sequencing.raisedAt > founderWait ? timeouts.stuck / 4 : founderWait)
+    }
+    /// Until it has seen the cluster version rise, every recent release tells the same. Anything else is its real limit ◆.
+    private func hasToldLimit(_ member: ReplicaID) -> Bool {
+        let told = status(of: member)
+        return peers[member.index].heardAt > 0
+            && (told.pointee.knows.level != Versions.shortLevelMaximum || told.pointee.commitIndex > 0)
+    }
+    /// Those who are passed over may turn out to be too old, and the others have to go on without them ◆.
+    private var needsLateFounders: Bool {
+        guard isFounding else { return false }
+        var (rest, wasHeard) = (membership.acceptors, false)
+        for member in membership.others where isLate(founder: member) && !hasToldLimit(member) {
+            rest.remove(member)
+            wasHeard = wasHeard || peers[member.index].heardAt > 0
+        }
+        return wasHeard && !(mayElect(rest) && membership.quorums.isClassic(rest))
     }
 
     /// This cluster has never ordered a command, though it may have begun with a backup. A member that is late then has no say in the versions.
@@ -75,11 +89,11 @@ extension ReplicaCore {
         let (offers, inForce) = (configuration.offers, learner.committed.versions)
         guard offers.machine > inForce.machine || offers.level > max(inForce.level, Versions.shortLevelMaximum),
             isFounding,
-            now - sequencing.raisedAt < founderWait + timeouts.election
+            now - sequencing.raisedAt < founderWait + timeouts.stuck / 8
         else { return false }
-        return sequencing.nextSlot > learner.commitIndex + 1
+        return sequencing.nextSlot > learner.commitIndex + 1 || needsLateFounders
             || membership.others.contains {
-                isPresent($0) && status(of: $0).pointee.commitIndex < learner.commitIndex
+                !isLate(founder: $0) && status(of: $0).pointee.commitIndex < learner.commitIndex
             }
     }
 

@@ -22,28 +22,25 @@ struct Setbacks {
 
     private let leastPause: UInt64
     private var terms: InlineArray<16, Pause> = InlineArray(repeating: Pause())
-    private var sharedRounds: Pause = Pause()
+    private var otherRounds: Pause = Pause()
     /// The last ballot that has failed, and the last one whose phase 1 this incarnation has seen.
     private(set) var failed: Ballot?
     var prepared: Ballot?
+    /// The last own ballot that names nobody because of a setback.
+    var unannounced: Ballot?
 
     init(_ timing: Timing) { leastPause = 10 * timing.stuckNanoseconds }
 
     /// A ballot has decided nothing, although its owner is heard.
     ///
-    /// - Parameters:
-    ///   - isShared: whether other members proposed in it. Any of them may be the cause then.
-    ///   - isOwnersFault: false where something else explains it.
-    mutating func noteFailure(of ballot: Ballot, isShared: Bool, isOwnersFault: Bool, now: UInt64) {
+    /// - Parameter isOwnersFault: false where another member may be the cause.
+    mutating func noteFailure(of ballot: Ballot, isOwnersFault: Bool, now: UInt64) {
         guard exchange(&failed, with: ballot) != ballot else { return }
-        if isShared {
-            sharedRounds.begin(least: leastPause, now: now)
-        } else if isOwnersFault {
-            terms[ballot.owner.index].begin(least: leastPause, now: now)
-        }
+        otherRounds.begin(least: leastPause, now: now)
+        if isOwnersFault { terms[ballot.owner.index].begin(least: leastPause, now: now) }
     }
 
-    /// Whether rounds stay classic. Fast and rotating ones depend on every proposer's links.
-    func keepsClassic(now: UInt64) -> Bool { now < sharedRounds.until }
+    /// Whether rounds stay classic, and name nobody. All other rounds depend on the links of particular members.
+    func keepsClassic(now: UInt64) -> Bool { now < otherRounds.until }
     func hasFailedTerm(_ member: ReplicaID, now: UInt64) -> Bool { now < terms[member.index].until }
 }

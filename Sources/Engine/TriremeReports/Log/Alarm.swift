@@ -35,8 +35,8 @@ public enum Alarm: Hashable, Sendable {
         switch self {
         case .otherClusterID(let member):
             return
-                "member: replica \(member) runs with another clusterID, so its datagrams are dropped. All members need the same file: copy one to "
-                + "every host, and empty the data directories that were formatted with another clusterID"
+                "member: replica \(member) runs with another clusterID, so its datagrams are dropped. All members need the same file: copy that of the members whose data you want to keep to "
+                + "every host. Move the other members' directories aside, and start those once with --join"
         case .fault(let member):
             return report.members[member].fault == .unsentBatches
                 ? "network: the batches of \(Self.name(member, report)) reach no other member, so its clients wait; check its link, its MTU and its firewall"
@@ -70,7 +70,8 @@ public enum Alarm: Hashable, Sendable {
             guard !report.members[member].hasOtherEvents else {
                 return
                     "state: the events of replica \(member) and this replica differ (\(slots)), so a consumer that changes replicas may miss some, "
-                    + "or get some twice. Look for events that are not deterministic, such as those in the order of a Dictionary"
+                    + "or get some twice. Look for events that are not deterministic, such as those in the order of a Dictionary. Then run trireme member resync --from "
+                    + "at each member whose events are wrong, before you restart it: a restart only ends this alarm"
             }
             guard member == report.me else {
                 return "state: the states of replica \(member) and this replica differ (\(slots))"
@@ -83,7 +84,7 @@ public enum Alarm: Hashable, Sendable {
             let cause =
                 state.lastEqualSlot > 0
                 ? ""
-                : "If you have just restored a backup at this member and not at the others, restore all of them. Otherwise: "
+                : "If you have just restored a backup at this member and not at the others, restore all of them. That discards what was written since, so back up the others first. Otherwise: "
             return
                 "state: this replica's state differs from the majority's (\(slots)). \(cause)Look for a state machine that is not deterministic, or bad "
                 + "memory; then trireme member resync, or Replica.resync(), fetches the majority's state"

@@ -167,7 +167,7 @@ public struct Chronicle {
             say(
                 .slow, now,
                 .warning(
-                    "member: replica \(member) is slow; check \(state.isLinkSlow ? "its link" : "its CPUs and its disk")"
+                    "member: replica \(member) is slow; check \(state.isLinkSlow ? "its link" : "its CPUs and its disk, and the network between the two")"
                 ))
         case .ended where state.silentNanoseconds < Self.pauseNanoseconds / 5:
             say(.slow, now, .info("member: replica \(member) keeps up again"))

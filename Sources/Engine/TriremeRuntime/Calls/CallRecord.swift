@@ -52,6 +52,12 @@ public struct CallRecord {
         defer { leave() }
         return try body()
     }
+    /// The present call answers this remote read.
+    @inline(__always)
+    public func note(read address: UnsafeRawPointer?, count: Int) {
+        trm_store_relaxed_u64(words + Word.lane, UInt64(count))
+        trm_store_relaxed_u64(words + Word.sequence, UInt64(UInt(bitPattern: address)))
+    }
     /// A part of `call` has another cause than the batch's commands.
     @inline(never)
     public func during(_ kind: MachineCall.Kind, within call: MachineCall, _ body: () -> Void) {

@@ -22,6 +22,11 @@ public struct MachineCall: Sendable, Hashable {
         sequence = batch.sequence
     }
 
+    /// Where the remote read of an `answer` was in this process. Its memory may be gone by now.
+    public var read: (address: UInt64, count: Int)? {
+        kind == .answer && sequence != 0 ? (sequence, Int(clamping: lane)) : nil
+    }
+
     /// As `trireme log inspect` names it.
     public var batch: String { "\(generation):\(sequence)" }
     public var text: String {

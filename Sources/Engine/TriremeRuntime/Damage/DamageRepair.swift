@@ -36,7 +36,7 @@ package struct DamageRepair {
     /// What follows for whoever operates a replica that has lost batches. One alone waits for ever, and answers nobody.
     private func advice(_ core: borrowing ReplicaCore) -> String {
         !core.membership.isAlone
-            ? "the others are asked for them. A disk that loses data should be replaced"
+            ? "the others are asked for them. A disk that loses data should be replaced. \(Advice.beforeEmptying)"
             : settings.core.skipsLost
                 ? "nobody else has them; they are passed over, as --skip-lost says" : Self.adviceAlone
     }

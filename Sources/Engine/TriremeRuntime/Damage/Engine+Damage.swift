@@ -28,7 +28,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             tally.counters.damagedSegments += 1
             note(
                 "log: segment file \(log.geometry.file(end - 1)) is damaged; what is still needed of it is appended again, and its place "
-                    + "is written again. A disk that loses data should be replaced")
+                    + "is written again. A disk that loses data should be replaced. \(Advice.beforeEmptying)")
         case nil: break
         }
     }
@@ -40,7 +40,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         tally.counters.damagedSnapshots += 1
         note(
             "snapshot: file snapshot/\(file.description.file) of slot \(file.name.slot) is damaged; a new one is taken now. A disk that "
-                + "loses data should be replaced")
+                + "loses data should be replaced. \(Advice.beforeEmptying)")
     }
 
     /// What the log has lost, before anything is sent: its votes for such batches wait (PROTOCOL §4 ◆).
@@ -70,7 +70,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         guard log.recovery.loss == nil else { return }
         note(
             "log: \(log.recovery.damagedPlaces) places are damaged, the last in segment file \(log.geometry.file(end - 1)). "
-                + "A disk that loses data should be replaced")
+                + "A disk that loses data should be replaced. \(Advice.beforeEmptying)")
         core.note(.logIsDamaged)
     }
 

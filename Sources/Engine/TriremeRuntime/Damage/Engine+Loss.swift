@@ -56,7 +56,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 note(
                     "so many members have lost what they promised or voted for that the others decide nothing: no command is executed, and "
                         + "clients are refused. One such member is readmitted once all voters run, unless it is a quorum by itself. Bring back every member that is down; if that does not help, "
-                        + "save the state with trireme backup --allow-stale while this replica runs, and restore it as a new cluster"
+                        + "\(Advice.staleBackup). If all have lost data, take the backup with the highest slot"
                         + (log.device.isDurable ? "" : Self.adviceInMemory)
                 )
             }

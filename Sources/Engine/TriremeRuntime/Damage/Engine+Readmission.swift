@@ -60,7 +60,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         {
             note(
                 "with the quorums \(core.membership.quorums) this replica alone is a quorum, so the others cannot readmit it. If its votes do not "
-                    + "count within a minute, restart no member: take a backup at another one, and restore it as a new cluster"
+                    + "count within a minute, restart no member: \(Advice.staleBackup)"
             )
         }
         // Nobody relies on what a learner remembers of its votes.

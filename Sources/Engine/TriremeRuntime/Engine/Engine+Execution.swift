@@ -111,11 +111,13 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 ?? others.first(where: { _ in true })
         else {
             failure = EngineFailure(
-                SchemaDesk.doubt + ": delete the files schema and service, and start the first schema's program once")
+                SchemaDesk.doubt
+                    + ": delete the files schema and service, and start the first schema's program once; if the other program has taken a snapshot here, restore a backup instead"
+            )
             return
         }
         note(
-            "schema: \(SchemaDesk.doubt), so it waits for another member's state; if all members say this, delete their files schema and service, and start the first schema's program once"
+            "schema: \(SchemaDesk.doubt), so it waits for another member's state; if all members say this, delete their files schema and service, and start the first schema's program once; if the other program has taken a snapshot, restore a backup instead"
         )
         _ = states.beginResync(
             among: others, stateBytes: log.snapshotDescription?.lengthBytes ?? 0, now: now, core: &core)

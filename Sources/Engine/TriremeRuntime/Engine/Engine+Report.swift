@@ -96,6 +96,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             let (state, events) = (states.comparison[member.index], states.comparison.events(of: member.index))
             report.members[member.index].hasOtherEvents = events.differs && !state.differs
             report.members[member.index].state = events.differs && !state.differs ? events : state
+            report.members[member.index].hiddenState = events.differs ? state : nil
             report.members[member.index].fault = core.fault(of: member)
             report.members[member.index].isOutvoted = states.comparison.isOutvoted(member.index)
             report.members[member.index].isDisputed = states.comparison.isDisputed(member.index)

@@ -84,6 +84,9 @@ public struct ReplicaReport: Sendable, Equatable {
         package var mayBeCopy: Bool = false
         /// It lacks kept events or commands that another member may still give.
         public var isCopyingFeeds: Bool = false
+        /// The comparison of the states, while ``state`` has that of the events.
+        package var hiddenState: Comparison?
+        package var stateWithoutEvents: Comparison { hiddenState ?? state }
 
         /// After so long a member is reported as silent. Heartbeats stream at any distance, and no decision depends on it.
         public static let silenceNanoseconds: UInt64 = 500_000_000

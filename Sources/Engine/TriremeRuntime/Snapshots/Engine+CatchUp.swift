@@ -44,6 +44,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 now: now)
             // The batches stay away because nobody requests them.
             if transfer.fetcher.takesShortcut { core.note(.decidedBatchArrived) }
+            if let slot = transfer.fetcher.foreignSlot { return fail(foreignSlot: slot) }
             transfer.fetcher.donors = states.resync.donors
             return transfer.fetcher.turn(now: now, mayBegin: mayBegin, core: &core, log: &log, network: &network)
         }

@@ -14,13 +14,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             return keepCopy(slot: slot, cut: cut)
         }
         // Its own batches would be executed a second time.
-        guard cut.covers(core.executor.cut) else {
-            failure = EngineFailure(
-                "this replica has executed commands that are not in another member's snapshot of slot \(slot): one of the two began with a "
-                    + "backup, and the other with --format; stop all members, empty their directories, and run trireme restore for each"
-            )
-            return
-        }
+        guard cut.covers(core.executor.cut) else { return fail(foreignSlot: slot) }
         // The promise, which is appended again, may join the last record that there is (◆).
         let end = log.lastOffset
         step(.snapshotInstalled(slot: slot, cut: cut, members: transfer.fetcher.file.members?.membership))
@@ -39,6 +33,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             failure = error
         }
         states.replaceState(slot: slot, at: cut.timestamp)
+    }
+
+    mutating func fail(foreignSlot slot: UInt64) {
+        failure = EngineFailure(
+            "this replica has executed commands that are not in another member's snapshot of slot \(slot): one of the two began with a "
+                + "backup, and the other with --format. Keep a copy of this directory, and run trireme backup --allow-stale at another member. "
+                + "Then stop all members, empty their directories, and run trireme restore for each with the same backup, which discards what that backup lacks"
+        )
     }
 
     /// A witness treats another member's snapshot as its own, and does not jump back to it. The copy may be as old as a replica's snapshot

@@ -47,6 +47,8 @@ struct SnapshotFetcher: ~Copyable {
     /// How many snapshots the donors replaced by newer ones before they were here, since this replica last caught up.
     private var replaced = 0
     private var readAt: UInt64 = 0
+    /// A later snapshot lacks commands that were executed here. It is of another history, and must not replace this one.
+    private(set) var foreignSlot: UInt64?
 
     // SnapshotFetcher+Restore.swift
     /// How much the state machine has taken: whole blocks, and bytes of the next one. That lies in ``memory`` if it `isLoaded`.
@@ -406,6 +408,10 @@ struct SnapshotFetcher: ~Copyable {
         _ now: UInt64, _ core: inout ReplicaCore, _ log: inout Log<Device>
     ) {
         guard log.writtenSnapshot.description == file.description else { return askAnother(now, &core, &log) }
+        if file.name.slot > core.executor.slot, !file.description.cut.covers(core.executor.cut) {
+            foreignSlot = file.name.slot
+            return askAnother(now, &core, &log)
+        }
         phase = .naming
         log.note(isCopy: !settings.core.isWitness)
         log.finishSnapshot(digest: file.digest, members: file.members)

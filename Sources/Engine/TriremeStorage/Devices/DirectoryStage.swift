@@ -132,7 +132,8 @@ extension DirectoryStage {
         case .restoring:
             return StorageError(
                 .unformatted,
-                "data directory \(path): its restore was interrupted; repeat trireme restore with the same backup")
+                "data directory \(path): its restore was interrupted; repeat trireme restore with the same backup, and on a host with shards add --shard for this one"
+            )
         case .memory:
             return StorageError(
                 .unformatted,

@@ -34,7 +34,7 @@ public struct SegmentLoss: Equatable, Sendable {
             .io,
             "data directory \(path): none of the \(geometry.segments) files of its log is there. If they are on another disk mount it and "
                 + "start again; if they are lost: mkdir -p \(path)/log && touch \(path)/log/\(DataDirectory.segmentName(0)), after "
-                + "which this replica starts, executes commands and serves its clients, but its votes do not count until all others are up"
+                + "which this replica starts without what its log held, and says how to go on"
         )
     }
 

@@ -59,7 +59,8 @@ package enum ReportText {
         if member.isLinkSlow {
             return ["replica \(id) is behind, since its link is too slow for the load: check its port and cable"]
         }
-        return member.isSlow ? ["replica \(id) is slow: check its CPUs and its disk"] : []
+        return member.isSlow
+            ? ["replica \(id) is slow: check its CPUs and its disk, and the network between the two"] : []
     }
 
     /// One line for each member that has confirmed packets of this replica.

@@ -30,7 +30,7 @@ extension StatusPage {
         if damaged > 0 {
             lines.append(
                 "\(subject) found \(Format.grouped(damaged)) damaged batches in its log, and has repaired "
-                    + "\(Format.grouped(self["mendedBatches"])) of them from other members: its disk loses data and should be replaced"
+                    + "\(Format.grouped(self["mendedBatches"])) of them from other members: its disk loses data and should be replaced. \(Advice.beforeEmptying)"
             )
         }
         let segments = self["damagedSegments"]

@@ -28,7 +28,8 @@ extension StatusPage {
             stuck: stuck.map {
                 let call = $0.call
                 return [
-                    call.kind.rawValue, call.slot, call.lane, call.generation.rawValue, call.sequence, $0.nanoseconds,
+                    call.kind.rawValue, call.slot, call.lane, call.generation.rawValue,
+                    call.read == nil ? call.sequence : 0, $0.nanoseconds,
                 ]
             }, processID: processID, startNanoseconds: startNanoseconds, readNanoseconds: readNanoseconds,
             isLive: isLive, isHung: isHung, counters: entries.map { Sent.Counter(name: $0.name, value: $0.value) },

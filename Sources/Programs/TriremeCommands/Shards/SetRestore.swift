@@ -61,7 +61,7 @@ package struct SetRestore {
         // A backup knows none of the votes that this host has cast since.
         if let record = try HostDirectory.record(at: data), record[part.shard]?.stage == .started {
             throw CLIError(
-                "shard \(part.shard) has run in \(data): for a new cluster name an empty directory; if its disk was lost, start the host with --join"
+                "shard \(part.shard) has run in \(data): for a new cluster name an empty directory; if its disk was lost, start the host with --join; to finish an interrupted restore, give --shard"
             )
         }
         let stage = try DirectoryStage(of: part.directory)

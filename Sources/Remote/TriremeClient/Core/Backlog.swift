@@ -69,6 +69,7 @@ final class Backlog {
 
     /// The numbers of the reads that nobody waits for.
     private var abandoned: Set<UInt64> = []
+    var isOldestAbandoned: Bool { abandoned.contains(oldest) }
     var hasAbandoned: Bool { !abandoned.isEmpty }
 
     var count: Int { tags.count / 8 }

@@ -33,7 +33,7 @@ package final class Conversation {
     private var stuckReplicas: [Int] = Conversation.queues.map { _ in 0 }
     /// For each backlog, how many replicas have ended without a word while its oldest read was in flight.
     private var lostReplicas: [Int] = Conversation.queues.map { _ in 0 }
-    /// What the present connection's replica has crashed in.
+    /// What the present connection's replica is stuck in, or has crashed in.
     package var fatalRead: FatalRead?
     private let claimsRanges: Bool
     /// Says whether nobody waits for a read any more. Such a read is not sent again, and its outcome may pass earlier ones.
@@ -107,6 +107,9 @@ package final class Conversation {
 
     /// As if ``isAbandoned`` held for the read with this tag.
     package func abandonRead(tag: UInt64) {
+        // A read that waits for a lock is in no backlog.
+        lockWaiters.hasten(tag: tag)
+        retryLocked(dueAt: 0)
         for queue in Self.queues where queue.isRead { backlogs[queue.index].abandon(tag: tag) }
     }
 
@@ -165,7 +168,8 @@ package final class Conversation {
     }
 
     /// Keeps a read that has ended one replica from ending the next one ◆.
-    private func reviewReads() {
+    /// Call it while no read is in flight.
+    package func reviewReads() {
         let fatal = fatalRead.take()
         for queue in Self.queues
         where queue.isRead && (fatal != nil || isAbandoned != nil || backlogs[queue.index].hasAbandoned) {
@@ -230,7 +234,7 @@ package final class Conversation {
             return 1
         case .subscriptionEnded(let id, let error):
             if let tag = subscriptions.remove(id) { settled.append((tag, .refused(error))) }
-        case .welcome, .status, .members, .goodbye, .map, .schemas, .crashed:
+        case .welcome, .status, .members, .goodbye, .map, .schemas, .fatalRead:
             throw Malformed("a message came out of turn")
         }
         return 0
@@ -249,13 +253,16 @@ package final class Conversation {
         guard try skip(1, of: queue) == 0 else { return 0 }
         let backlog = backlogs[queue.index]
         defer { noteAnswers(in: queue) }
-        if refusal == .notice(.locked), let terms = lockWaiters.nextTerms(after: backlog.oldestTerms, now: writtenAt) {
+        let isWanted = !queue.isRead || !backlog.isOldestAbandoned
+        if refusal == .notice(.locked), isWanted,
+            let terms = lockWaiters.nextTerms(after: backlog.oldestTerms, now: writtenAt)
+        {
             let bytes = backlog.oldestBytes
             lockWaiters.add(.init(tag: backlog.removeOldest(), bytes: bytes, terms: terms), now: writtenAt)
             return 0
         }
         unanswered -= 1
-        guard case .notice(.moved(let run)) = refusal, let onMoved else {
+        guard case .notice(.moved(let run)) = refusal, isWanted, let onMoved else {
             body(backlog.removeOldest(), .refused(TriremeError(refusal)), nil)
             return 1
         }

@@ -49,6 +49,14 @@ struct LockWaiters {
         }
     }
 
+    /// Ends the pause of one waiter.
+    mutating func hasten(tag: UInt64) {
+        for _ in 0..<pausing.count {
+            guard let next = pausing.popFirst() else { return }
+            if next.waiter.tag == tag { eager.append(next.waiter) } else { pausing.append(next) }
+        }
+    }
+
     mutating func takeDue(at now: UInt64) -> Waiter? {
         let due = !pausing.isEmpty && pausing[0].until <= now ? pausing.popFirst()?.waiter : eager.popFirst()
         byteCount -= due?.bytes.count ?? 0

@@ -184,6 +184,7 @@ final class Connector {
             route.noteWelcome()
             route.learn(members)
             guard health == .ready || !route.isChoosy else { throw .notReady }
+            if link.cluster == nil { conversation.reviewReads() }
             (link.cluster, link.health) = (found, health)
             if health == .ready { downtime = 0 }
             link.clock.note(clock, now: monotonicNanoseconds())
@@ -191,6 +192,7 @@ final class Connector {
             // Before the welcome it only says that the replica is checking the secret.
             guard link.cluster != nil else { break }
             link.health = health
+            if health != .stuck { conversation.fatalRead = nil }
             link.clock.note(clock, now: monotonicNanoseconds())
             if health == .ready {
                 route.noteService()
@@ -201,9 +203,7 @@ final class Connector {
         case .schemas(let found) where settings.asksForSchema: toldSchema = found.last
         case .schemas(let found): try schemas?.take(found)
         case .goodbye(let error): throw error
-        case .crashed(let read):
-            conversation.fatalRead = read
-            throw TriremeError(.unavailable, "it has crashed in a read")
+        case .fatalRead(let read): conversation.fatalRead = read
         case .subscriptionEnded(let id, let error) where error.code == .trimmed:
             guard conversation.goesOn(subscription: id, after: error, of: link.endpoint, replicas: route.replicaCount)
             else { break }

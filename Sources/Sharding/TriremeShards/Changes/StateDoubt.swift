@@ -26,10 +26,11 @@ package enum StateDoubt {
         }
         // Different programs may have equal states early in the log, so only a comparison in this epoch counts.
         let isCompared = (id == report.me ? others : [id]).contains {
-            report.members[$0].state.lastEqualSlot >= max(1, report.newestEpochSlot) || report.members[$0].state.differs
+            report.members[$0].stateWithoutEvents.lastEqualSlot >= max(1, report.newestEpochSlot)
+                || report.members[$0].stateWithoutEvents.differs
         }
         if report.members[id].isOutvoted
-            || (id == report.me ? isDisputed : report.members[id].state.differs && !report.members[id].hasOtherEvents)
+            || (id == report.me ? isDisputed : report.members[id].stateWithoutEvents.differs)
         {
             self = .differs
         } else if isDisputed {
@@ -47,8 +48,7 @@ package enum StateDoubt {
         let alike = voters.count { voter in
             let member = report.members[voter]
             let isEqual =
-                !member.isDisputed
-                && (member.hasOtherEvents || member.state.lastEqualSlot >= max(1, report.newestEpochSlot))
+                !member.isDisputed && member.stateWithoutEvents.lastEqualSlot >= max(1, report.newestEpochSlot)
             return !member.mayBeCopy && (voter == report.me || isEqual)
         }
         return 2 * alike > voters.count

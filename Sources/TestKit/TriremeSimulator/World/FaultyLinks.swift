@@ -65,7 +65,9 @@ package struct FaultyLinks: Sendable, CustomStringConvertible {
         let slowest = min(1_024, world.nodes.map(\.clockRate).min() ?? 1_024)
         let stuck = scenario.timing.stuckNanoseconds * 1_024 / slowest + 8 * scenario.diskLatencyNanoseconds
         // Short stories shrink the core's timeouts, but not those of the packet transport and the ring.
-        let bound = max(4 * stuck, scenario.packetSwitch == nil ? 0 : 2_000_000_000)
+        let hasOwnTimeouts =
+            scenario.packetSwitch != nil || world.nodes.indices.contains { world.report(of: $0)?.way == .ring }
+        let bound = max(4 * stuck, hasOwnTimeouts ? 2_000_000_000 : 0)
         var waiting: [Int: (command: Int, since: UInt64)] = [:]
         func submit(for nanoseconds: UInt64, judging sound: MemberSet) {
             let end = world.now + nanoseconds

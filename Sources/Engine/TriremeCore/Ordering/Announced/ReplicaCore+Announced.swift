@@ -37,16 +37,21 @@ extension ReplicaCore {
     /// For choices that are made again at once if a late member speaks after all.
     var punctualVoters: MemberSet { voters.intersection(heard) }
 
+    /// After a setback a ballot names nobody, since a named member may be the cause. But then the next election needs a whole `Q1`.
+    var avoidsNames: Bool {
+        setbacks.keepsClassic(now: now) && membership.quorums.isPhase1(voters.subtracting(laneWatch.unsent))
+    }
+
     /// The members that a new ballot names: this one, then those that can vote and whose disks were heard to have got furthest in
     /// voting, as many as were asked for and at least a `Q2`. Nobody where there are not so many.
     func announcement(_ kind: Ballot.Kind) -> MemberSet {
         var named = MemberSet()
         guard configuration.announced > 0, membership.quorums.mayAnnounce, kind == .classic, !epochs.proposes,
-            epochs.wish == nil
+            epochs.wish == nil, !avoidsNames
         else {
             return named
         }
-        var left = punctualVoters
+        var left = punctualVoters.subtracting(laneWatch.unsent)
         var next: ReplicaID? = me
         while let member = next {
             named.insert(member)
@@ -66,6 +71,11 @@ extension ReplicaCore {
 
     /// Too few of those whom this round names can decide anything, and others could: a new round names them.
     mutating func renewAnnouncement(into effects: inout Effects) {
+        if setbacks.unannounced == election.currentBallot, sequencing.successor == nil, !announcement(.classic).isEmpty,
+            couldBeElected
+        {
+            return takeBallot(into: &effects)
+        }
         guard !election.currentBallot.announced.isEmpty, sequencing.successor == nil, mayPromise, logHasRoom else {
             return
         }

@@ -178,7 +178,8 @@ final class FeedShelf {
         tell(
             .warning(
                 "feeds: the disk is full, so this replica drops its oldest kept \(kind), and their consumers get the error trimmed: "
-                    + "free disk space, or advance or release the holds"))
+                    + "free disk space, at least 64 MiB more than was dropped, and it copies them from members that have them; or give them up everywhere: advance or release the holds"
+            ))
     }
 
     func note(_ gap: FeedGap, isHopeless: Bool, isLost: Bool) {
