@@ -32,7 +32,9 @@ crash_in_read() {
     victim=$(ended)
     [ "${#victim}" = 1 ] || die "the read '$1' has ended the replicas $victim"
     # The client of the slow read has left by then.
-    [ "$1" = slow ] || grep -q "crashes in a remote client's read of ${#1} bytes" "$WORK/replica-$victim.log" || die "the log does not name the read"
+    if [ "$1" != slow ]; then
+        grep -q "crashes in a remote client's read of ${#1} bytes" "$WORK/replica-$victim.log" || die "the log does not name the read"
+    fi
     serve "$victim" open
     all_ready
 }

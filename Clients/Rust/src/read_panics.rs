@@ -26,6 +26,10 @@ thread_local!(static IS_READING: Cell<bool> = const { Cell::new(false) });
 /// Wraps the hook that the program has set. A hook that it sets later replaces this one.
 pub(crate) fn install_hook() {
     static ONCE: Once = Once::new();
+    // A thread that unwinds may not change the hook.
+    if std::thread::panicking() {
+        return;
+    }
     ONCE.call_once(|| {
         let former = panic::take_hook();
         panic::set_hook(Box::new(move |info| {

@@ -13,6 +13,8 @@ package enum Wording: Sendable {
         ("trireme member readmit", "Replica.readmit()"),
         ("run trireme member add", "call Replica.addMember"),
         ("trireme member add", "Replica.addMember"),
+        ("run trireme member quorums", "call Replica.setQuorums"),
+        (", and on a host with shards add --shard for this one", ""),
         ("trireme member role", "Replica.setRole"),
         ("trireme member file prints", "Replica.configurationInForce gives"),
         (" --quorums, --grid, --groups or --rules", " quorums:"),
