@@ -35,6 +35,11 @@ public enum DirectoryStage: Equatable, Sendable {
             self = .memory
             return
         }
+        // A replica may write these between the emptying of its directory and the moment when it notices that.
+        if Set(names).isSubset(of: ["access", "schema"]), let name = names.first {
+            self = .withoutSuperblock(evidence: name)
+            return
+        }
         var hasAllFiles = false
         if names.contains("superblock") {
             guard try Self.isEmptySuperblock("\(path)/superblock", hasAllPages: &hasAllFiles) else {
