@@ -32,7 +32,7 @@ static void sleep_milliseconds(long count) {
     while (nanosleep(&time, &time) != 0 && errno == EINTR) continue;  // not a site: it runs in a handler
 }
 
-// That allocates, and the crash may have left the allocator locked. The process must end even then.
+// Telling the client allocates, and the crash may have left the allocator locked. The process must end even then.
 static void tell_own_client(const trm_read *read) {
     struct sigevent end = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGKILL};
     timer_t timer;

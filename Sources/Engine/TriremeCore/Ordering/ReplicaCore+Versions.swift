@@ -60,7 +60,7 @@ extension ReplicaCore {
             || status(of: member).pointee.commitIndex < learner.commitIndex
                 && isLearningOverdue
     }
-    /// A slow first decision leaves less time, so that the raise still precedes the first cut.
+    /// A founder gets less time after a slow first decision, since the first cut cannot wait much longer.
     private var isLearningOverdue: Bool {
         now - learner.lastCommitAt > (now - sequencing.raisedAt > founderWait ? timeouts.stuck / 4 : founderWait)
     }

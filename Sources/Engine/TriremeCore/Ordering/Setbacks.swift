@@ -40,7 +40,7 @@ struct Setbacks {
         if isOwnersFault { terms[ballot.owner.index].begin(least: leastPause, now: now) }
     }
 
-    /// Whether rounds stay classic, and name nobody. All other rounds depend on the links of particular members.
+    /// Whether rounds stay classic. Fast and rotating rounds depend on the links of particular members.
     func keepsClassic(now: UInt64) -> Bool { now < otherRounds.until }
     func hasFailedTerm(_ member: ReplicaID, now: UInt64) -> Bool { now < terms[member.index].until }
 }

@@ -360,7 +360,7 @@ package final class Conversation {
         }
     }
 
-    /// A ready replica's connection has broken. A process that exits or runs out of memory in a read cannot name it, and that read must not end
+    /// A ready replica's connection has broken. A process that calls `_exit` or runs out of memory in a read cannot name it, and that read must not end
     /// every restart.
     package func noteLostReplica() {
         for queue in Self.queues where queue.isRead && backlogs[queue.index].inFlight > 0 {
