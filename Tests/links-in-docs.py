@@ -5,7 +5,7 @@
 - Every page, anchor and protocol section that any file names exists. That covers comments, messages, help and scripts.
 - The README leads to every page of the manual.
 - The table of errors has every code.
-- The manual stays within its limit of words.
+- No page of the manual outside Internals has much more than 1,500 words of prose.
 """
 import collections
 import functools
@@ -20,13 +20,15 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 PROTOCOL = "docs/internals/protocol.md"
 ERRORS = "docs/reference/errors.md"
 ERROR_CODES = "Sources/API/TriremeConfiguration/TriremeError.swift"
-# Outside Internals, counted as `wc -w` does: with code and the bars of tables.
-WORD_LIMIT = 35_000
+# A longer page usually has a second topic. The slack lets a full page take a correction without being split.
+PAGE_LIMIT_WORDS = 1_500
+SLACK_WORDS = 100
 
 LINK = re.compile(r'\]\(([^)\s]+)(?: "[^"]*")?\)|^\[[^\]]+\]: +(\S+)')
 URL = re.compile(r"\w+://\S+")
 PAGE_NAME = re.compile(r"((?:[\w-]+/)*[\w-]+\.md)\b(?:#([\w-]+))?")
 SECTION = re.compile(r"§(\d+)")
+LIST_MARKER = re.compile(r" *(?:[-*]|\d+\.) +")
 
 
 @functools.cache
@@ -118,12 +120,30 @@ def missing_errors() -> Iterator[str]:
     yield from (f"{ERRORS}: no row has the code {code}" for code in codes if code not in rows)
 
 
+def word_count(page: str) -> int:
+    """The words outside tables and code blocks. Indented code starts four columns to the right of the text before it."""
+    words, margin = 0, 0
+    for _, line in prose(page):
+        text = line.lstrip()
+        indent = len(line) - len(text)
+        if not text or text.startswith("|") or indent >= margin + 4:
+            continue
+        marker = LIST_MARKER.match(line)
+        margin = marker.end() if marker else indent
+        words += sum(1 for word in line[margin:].split() if re.search(r"\w", word))
+    return words
+
+
+def long_pages() -> Iterator[str]:
+    for page in pages():
+        if page.startswith("docs/") and not page.startswith("docs/internals/"):
+            if (words := word_count(page)) > PAGE_LIMIT_WORDS + SLACK_WORDS:
+                yield f"{page}: {words:,} words outside tables and code, but the limit is about {PAGE_LIMIT_WORDS:,}; split the page by topic"
+
+
 def main() -> int:
-    found = [*broken_links(), *broken_mentions(), *unreachable_pages(), *missing_errors()]
-    words = sum(len(read(page).split()) for page in pages() if page.startswith("docs/") and not page.startswith("docs/internals/"))
-    if words > WORD_LIMIT:
-        found.append(f"docs: {words - WORD_LIMIT:,} words too many; shorten a page, or move a mechanism to docs/internals")
-    print(*found, f"{len(pages())} pages, {words:,} of {WORD_LIMIT:,} words outside Internals, {len(found)} problems", sep="\n")
+    found = [*broken_links(), *broken_mentions(), *unreachable_pages(), *missing_errors(), *long_pages()]
+    print(*found, f"{len(pages())} pages, {len(found)} problems", sep="\n")
     return 1 if found else 0
 
 
