@@ -7,6 +7,16 @@ counters, settings and symbols. Prints each name that does not, and exits with 1
 A name in backticks has to be declared in the code, and `Type.member` has to be declared in that type. Comments, local variables and
 words within strings declare nothing. Settings and JSON keys are found as strings that consist of one name. A name of other
 software belongs in FOREIGN.
+
+Each section and subsection of the protocol ends with these lines. "Words" is optional, and a long line continues after ">   ".
+
+    > - Code: `Type`, `Type.member`
+    > - Words: "the protocol's word" is `Type.member`; "another word" is `Type`
+    > - Files: `BaseName.swift`
+    > - Tests: `Suite`, `Suite.test`, `transcript.txt`
+
+The files have to declare each name of the first two lines, and each file has to declare one of those names. An extension declares its
+members, but not its type. A base name stands for all files of that name outside Tests.
 """
 import ast, collections, json, pathlib, re, subprocess, sys
 from typing import Any, Iterator
@@ -27,6 +37,16 @@ SOURCE_FILE = re.compile(r"[\w+./-]+\.(?:swift|c|h|py|sh|md|mk)")
 SWIFT_TOKEN = re.compile(r"`?(\w+)`?|\S|\n")
 SWIFT_TEXT = re.compile(r'//[^\n]*|/\*.*?\*/|(#+)(?:".*?"|/.*?/)\1|"""|"|[()]', re.S)
 TYPE_KEYWORDS = {"struct", "class", "enum", "actor", "protocol", "extension"}
+
+PROTOCOL = "docs/internals/protocol.md"
+UNBUILT_SECTIONS = {"13. Open"}
+NAME_LIST = r"`[\w+.]+`(?:, `[\w+.]+`)*"
+WORD_PAIR = r'"[^"`\n]+" is `[\w.]+`'
+ENDING = re.compile(
+    rf"> - Code: (?P<code>{NAME_LIST})\n"
+    rf"(?:> - Words: (?P<words>{WORD_PAIR}(?:; {WORD_PAIR})*)\n)?"
+    rf"> - Files: (?P<files>{NAME_LIST})\n"
+    rf"> - Tests: (?P<tests>{NAME_LIST})")
 
 
 def tracked(*patterns: str) -> list[str]:
@@ -61,13 +81,76 @@ def split_swift(source: str, strings: list[str], at: int = 0) -> tuple[str, int]
     return code + source[at:], len(source)
 
 
-class Declarations:
-    """The names that the tree declares. Types are known by their last name, so two nested types of one name share their members."""
+class Symbols:
+    """The names that some code declares. Types are known by their last name, so two nested types of one name share their members."""
 
     def __init__(self) -> None:
-        self.names: set[str] = set(FOREIGN)
+        self.names: set[str] = set()
         self.members: dict[str, set[str]] = collections.defaultdict(set)
         self.supertypes: dict[str, set[str]] = collections.defaultdict(set)
+        self.tests: set[str] = set()  # As Suite and as Suite.test.
+
+    def add_swift(self, code: str) -> None:
+        tokens = [match[1] or match[0] for match in SWIFT_TOKEN.finditer(code)] + ["\n"]
+        # For each open bracket: the type whose body it is, "(" for parameters or a tuple, and None for other code. The file is "".
+        scopes: list[str | None] = [""]
+        opening: str | None = None  # The type whose body begins with the next brace.
+        listing: dict[int, bool] = {}  # By depth: whether a comma continues a declaration, as in `case a, b`.
+        is_test = False  # Whether @Test marks the next function.
+        for before, token, after in zip(["\n", *tokens], tokens, tokens[1:]):
+            scope, depth = scopes[-1], len(scopes)
+            if token == "{":
+                scopes.append(opening)
+                opening = None
+            elif token in ("(", "["):
+                scopes.append("(" if scope is not None and token == "(" else None)
+            elif token in ("}", ")", "]"):
+                if depth > 1:
+                    scopes.pop()
+            elif token == "\n":
+                listing[depth] = listing.get(depth, False) and before == ","
+            elif not token.isidentifier() or scope is None:
+                continue
+            elif scope == "(":
+                if before in ("(", ",", "\n") and (after == ":" or after.isidentifier()):
+                    self.names.add(token)
+            elif before == "@" and token == "Test":
+                is_test = True
+            elif before in TYPE_KEYWORDS and token not in ("func", "var"):
+                opening = token
+                self.members.setdefault(token, set())
+                if before != "extension":
+                    self.declare(token, scope)
+            elif opening is not None:
+                if before == "." and not self.supertypes[opening]:
+                    opening = token  # extension Outer.Inner
+                elif before in (":", ","):
+                    self.supertypes[opening].add(token)
+            elif before in ("func", "var", "let", "case", "typealias", "associatedtype") or token in ("init", "subscript"):
+                self.declare(token, scope)
+                listing[depth] = before in ("var", "let", "case")
+                if is_test:
+                    self.tests.update((scope, f"{scope}.{token}") if scope else (token,))
+                    is_test = False
+            elif before in (",", "\n") and listing.get(depth) and token[0].islower():
+                self.declare(token, scope)
+
+    def declare(self, name: str, scope: str) -> None:
+        self.names.add(name)
+        self.members[scope].add(name)
+
+    def declares(self, name: str) -> bool:
+        """Whether the code declares a top-level name, or each step of a name like Type.member or Outer.Inner.member."""
+        parts = name.split(".") if "." in name else ["", name]
+        return all(member in self.members.get(owner, ()) for owner, member in zip(parts, parts[1:]))
+
+
+class Declarations(Symbols):
+    """The names that the whole tree declares."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.names.update(FOREIGN)
         self.files = tracked()
         for path in self.files:
             for part in pathlib.PurePath(path).parts:
@@ -88,45 +171,6 @@ class Declarations:
         # Another test keeps this page equal to the list of counters.
         self.names.update(re.findall(r"^\| `(\w+)`", read("docs/reference/counters.md"), re.M))
 
-    def add_swift(self, code: str) -> None:
-        tokens = [match[1] or match[0] for match in SWIFT_TOKEN.finditer(code)] + ["\n"]
-        # For each open bracket: the type whose body it is, "(" for parameters or a tuple, and None for other code. The file is "".
-        scopes: list[str | None] = [""]
-        opening: str | None = None  # The type whose body begins with the next brace.
-        listing: dict[int, bool] = {}  # By depth: whether a comma continues a declaration, as in `case a, b`.
-        for before, token, after in zip(["\n", *tokens], tokens, tokens[1:]):
-            scope, depth = scopes[-1], len(scopes)
-            if token == "{":
-                scopes.append(opening)
-                opening = None
-            elif token in ("(", "["):
-                scopes.append("(" if scope is not None and token == "(" else None)
-            elif token in ("}", ")", "]"):
-                if depth > 1:
-                    scopes.pop()
-            elif token == "\n":
-                listing[depth] = listing.get(depth, False) and before == ","
-            elif not token.isidentifier() or scope is None:
-                continue
-            elif scope == "(":
-                if before in ("(", ",", "\n") and (after == ":" or after.isidentifier()):
-                    self.names.add(token)
-            elif before in TYPE_KEYWORDS and token not in ("func", "var"):
-                opening = token
-                self.members.setdefault(token, set())
-                if before != "extension":
-                    self.declare(token, scope)
-            elif opening is not None:
-                if before == "." and not self.supertypes[opening]:
-                    opening = token  # extension Outer.Inner
-                elif before in (":", ","):
-                    self.supertypes[opening].add(token)
-            elif before in ("func", "var", "let", "case", "typealias", "associatedtype") or token in ("init", "subscript"):
-                self.declare(token, scope)
-                listing[depth] = before in ("var", "let", "case")
-            elif before in (",", "\n") and listing.get(depth) and token[0].islower():
-                self.declare(token, scope)
-
     def add_python(self, parent: ast.AST, scope: str) -> None:
         for node in ast.iter_child_nodes(parent):
             if isinstance(node, (ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef)):
@@ -138,10 +182,6 @@ class Declarations:
             elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store) and node.col_offset <= 4:
                 self.declare(node.id, scope)
             self.add_python(node, node.name if isinstance(node, ast.ClassDef) else scope)
-
-    def declare(self, name: str, scope: str) -> None:
-        self.names.add(name)
-        self.members[scope].add(name)
 
     def has_member(self, owner: str, member: str) -> bool:
         return any(member in self.members.get(name, ()) for name in (owner, *self.supertypes.get(owner, ())))
@@ -204,6 +244,49 @@ def problems(line: str, options: Options, targets: set[str], declarations: Decla
             yield problem
 
 
+def last_paragraphs(page: str) -> Iterator[tuple[int, str, str]]:
+    """The line number, the section's title and the text of the last paragraph of each section and subsection."""
+    for section in re.finditer(r"^##+ ([^\n]+).*?(?=^##+ |\Z)", page, re.M | re.S):
+        earlier, gap, paragraph = section[0].rstrip().rpartition("\n\n")
+        yield page.count("\n", 0, section.start() + len(earlier + gap)) + 1, section[1], paragraph
+
+
+def code_problems(names: list[str], files: list[str], declarations: Declarations) -> Iterator[str]:
+    undeclared = set(names)
+    for file in files:
+        paths = [path for path in declarations.files if path.endswith(f"/{file}") and not path.startswith("Tests/")]
+        symbols = Symbols()
+        for path in paths:
+            symbols.add_swift(split_swift(read(path), [])[0])
+        declared = set(filter(symbols.declares, names))
+        undeclared -= declared
+        if not paths:
+            yield f"there is no file {file} outside Tests"
+        elif not declared:
+            yield f"{file} declares none of the section's names"
+    yield from (f"none of the section's files declares {name}" for name in sorted(undeclared))
+
+
+def test_problems(names: list[str], declarations: Declarations) -> Iterator[str]:
+    for name in names:
+        if name.endswith(".txt"):
+            if not any(path.endswith(f"/Transcripts/{name}") for path in declarations.files):
+                yield f"there is no transcript {name}"
+        elif name not in declarations.tests:
+            yield f"there is no {'test' if '.' in name else 'suite'} {name}"
+
+
+def ending_problems(page: str, declarations: Declarations) -> Iterator[str]:
+    for number, title, paragraph in last_paragraphs(page):
+        place = f'{PROTOCOL}:{number}: section "{title}"'
+        if ending := ENDING.fullmatch(paragraph.replace("\n>   ", " ")):
+            code, words, files, tests = (re.findall(r"`([^`]+)`", line) for line in ending.groups(""))
+            for problem in (*code_problems(code + words, files, declarations), *test_problems(tests, declarations)):
+                yield f"{place}: {problem}"
+        elif title not in UNBUILT_SECTIONS:
+            yield f"{place} does not end with Code, Files and Tests in the form that Tests/names-in-docs.py describes"
+
+
 def main() -> int:
     binary = sys.argv[1] if len(sys.argv) > 1 else str(ROOT / ".build/release/trireme")
     options: Options = {}
@@ -218,7 +301,8 @@ def main() -> int:
         for page in pages
         for number, line in enumerate(read(page).splitlines(), 1)
         for problem in problems(line, options, targets, declarations)]
-    print(*found, f"{len(pages)} pages, {len(found)} names of what does not exist", sep="\n")
+    found += ending_problems(read(PROTOCOL), declarations)
+    print(*found, f"{len(pages)} pages, {len(found)} problems", sep="\n")
     return 1 if found else 0
 
 
