@@ -31,8 +31,8 @@ crash_in_read() {
     local victim
     victim=$(ended)
     [ "${#victim}" = 1 ] || die "the read '$1' has ended the replicas $victim"
-    # The client of the slow read has left by then.
-    if [ "$1" != slow ]; then
+    # The client of the slow read has left by then, and a killed process logs nothing.
+    if [[ $1 != slow && $1 != killed ]]; then
         grep -q "crashes in a remote client's read of ${#1} bytes" "$WORK/replica-$victim.log" || die "the log does not name the read"
     fi
     serve "$victim" open
@@ -55,7 +55,7 @@ for read in route null; do crash_in_read "$read"; done
 end_all
 unset ROUTED
 found ''
-for read in abort deep exit slow; do crash_in_read "$read"; done
+for read in abort deep exit slow killed; do crash_in_read "$read"; done
 
 trap_and_fix timer 'a timer'
 all_count 'commands 1, timers 1, sessions 0'
@@ -79,4 +79,4 @@ kill -TERM "${PIDS[0]}"
 rm "$DIR/1/log/00000005.segment"
 eventually 30 has_ended 0 && wait "${PIDS[0]}" || die "SIGTERM does not end a replica whose log is blocked"
 eventually 30 has_ended 1 && grep -q '5.segment was deleted' "$WORK/replica-1.log" || die "a replica goes on with a deleted file"
-say "contained: six crashing reads ended one replica each, two traps cost no command, a blocked log stopped nothing, and a deleted file ended its replica"
+say "contained: seven crashing reads ended one replica each, two traps cost no command, a blocked log stopped nothing, and a deleted file ended its replica"

@@ -386,15 +386,25 @@ private final class World {
             for _ in 0..<seed % 6 { try world.collect(limit: 2) }
             let open = reads.filter { world.results[$0] == nil }.shuffled(using: &world.dice)
             guard open.count >= 2 else { continue }
-            world.conversation.fatalRead = FatalRead(world.submitted[Int(open[0])])
             world.conversation.abandonRead(tag: open[1])
-            world.conversation.disconnect(at: 0)
+            world.conversation.disconnect(at: 0, fatal: [FatalRead(world.submitted[Int(open[0])])])
             world.answers = StreamBuffer()
             for _ in 0..<10 { try world.exchangeAll() }
             #expect(reads.filter { world.results[$0] != .reply } == open.prefix(2).sorted(), "seed \(seed)")
             #expect(world.order.filter { reads.contains($0) && $0 != open[1] } == reads.filter { $0 != open[1] })
             #expect(world.conversation.outstanding == 0)
         }
+    }
+
+    @Test func aLongReadIsFatalOnlyIfItsReplicaDiesInIt() {
+        var suspects = SuspectReads()
+        let read = FatalRead([1])
+        suspects.note(read)
+        #expect(suspects.fatal(hasDiedOrStalled: false) == [read])
+        _ = suspects.noteStatus()
+        #expect([true, false].map(suspects.fatal) == [[read], []])
+        let hasMovedOn = suspects.noteStatus()
+        #expect(hasMovedOn && suspects.fatal(hasDiedOrStalled: true).isEmpty)
     }
 
     @Test func aReadIsGivenUpWithItsThirdReplica() throws {

@@ -79,15 +79,22 @@ import TriremeRuntime
         #expect(lines(looks: 4, apart: 100).map { $0.contains("paused for at least 0.3 s") } == [true])
     }
 
-    @Test(arguments: [0, 8]) func aReadIsBlamedOnlyForItsOwnTime(step: Int) {
+    @Test func aReadIsLongOnlyByItsOwnTime() {
         let notes = CallNotes()
-        var watch = CallWatch(notes)
-        notes.record(ofThread: 0).enter(MachineCall(.answer))
-        for look in 0..<10 {
-            notes.record(ofThread: 0).note(read: UnsafeRawPointer(bitPattern: 64 + look * step), count: 4)
-            watch.look(now: UInt64(look) * 250_000_000)
+        var watch = LongReadWatch(notes)
+        let record = notes.record(ofThread: 3)
+        [UInt8(7), 8].withUnsafeBytes { bytes in
+            func look(inRead index: Int) -> [[UInt8]] {
+                record.note(read: bytes.baseAddress! + index, count: 1)
+                return watch.look()
+            }
+            record.enter(MachineCall(.answer))
+            #expect([0, 1, 1].map(look) == [[], [], [[8]]])
+            record.leave()
+            #expect(watch.look().isEmpty)
+            record.enter(MachineCall(.answer))
+            #expect(look(inRead: 1).isEmpty)
         }
-        #expect(watch.stuck != nil && watch.stuck?.call.read?.address == (step == 0 ? 64 : nil))
     }
 
     @Test func aStuckCallIsToldEveryThirtySeconds() {

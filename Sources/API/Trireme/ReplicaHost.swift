@@ -21,6 +21,7 @@ package final class ReplicaHost: Sendable {
     let feeds: FeedHub
     /// `nil` unless the state machine is a typed service.
     package let schemas: SchemaBoard?
+    package let calls: CallNotes
     private let ending: ReplicaEnding
     private let keys: ReplicaKeys?
     let limits: Client.Limits
@@ -50,6 +51,7 @@ package final class ReplicaHost: Sendable {
         self.log = log
         self.relay = relay
         self.chores = chores
+        self.calls = calls
         ending = ReplicaEnding(reactor, calls: calls, log: log)
     }
     deinit { ending.stop() }

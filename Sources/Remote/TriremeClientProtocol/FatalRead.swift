@@ -5,7 +5,7 @@ import TriremeConfiguration
 package struct FatalRead: Equatable, Sendable {
     package static let error: TriremeError = TriremeError(
         .stateMachine,
-        "the read has crashed or stalled the state machine of a replica, so it goes to no other one: fix the read or the state machine"
+        "a replica has crashed or stalled in this read, so it goes to no other one: find the cause before you send it again"
     )
 
     let length: Int

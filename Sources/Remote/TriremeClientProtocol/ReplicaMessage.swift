@@ -39,7 +39,7 @@ package enum ReplicaMessage {
     case schemas([ServiceSchema.Stored])
     /// The outcome of one request, and of all its copies.
     case refusal(RequestQueue, ServiceRefusal)
-    /// The replica is stuck in this read, or crashes in it.
+    /// Before a status: the replica has been in this read for long. Before a goodbye: it crashes in it.
     case fatalRead(FatalRead)
 
     private static let schemaWire: Wire<[ServiceSchema.Stored]> = TransactionCoding.wire()

@@ -1,5 +1,4 @@
 // What a listener tells its clients unasked: whether the replica is ready, its clock, the members and the schema. The listener's thread.
-import Glibc
 import Trireme
 import TriremeClientProtocol
 import TriremeExecution
@@ -12,6 +11,7 @@ struct Bulletin {
         var health: ReplicaHealth = .notReady
         var ticksAgo: UInt32 = 0
         var schemaEdition: Int = 0
+        var longReads: [FatalRead] = []
     }
     private let host: ReplicaHost
     private let address: String
@@ -21,12 +21,13 @@ struct Bulletin {
     private var edition: Int = 0
 
     private var schema: SchemaEdition?
-    /// The remote read in which the state machine is stuck.
-    private var stuckRead: FatalRead?
+    private var readWatch: LongReadWatch
+    private var longReads: [FatalRead] = []
     private let older: OlderClients?
 
     init(_ host: ReplicaHost, address: String) {
         (self.host, self.address, older) = (host, address, host.schemas.map { OlderClients($0.types) })
+        readWatch = LongReadWatch(host.calls)
     }
 
     func begin() { host.announce(clientAddress: address) }
@@ -39,21 +40,16 @@ struct Bulletin {
         }
     }
 
-    mutating func refresh() {
+    private mutating func refresh() {
         let report = host.board.report
         let present = Self.members(in: report, of: host, ownAddress: address)
         if present != members { (members, edition) = (present, edition + 1) }
         schema = host.schemas?.edition
         health = report.readiness == .ready ? .ready : report.readiness == .stuck ? .stuck : .notReady
-        stuckRead = report.stuck?.call.read.flatMap(Self.copy).map { FatalRead($0) }
     }
-    /// The kernel copies it, since the call may have returned and freed that memory.
-    private static func copy(_ read: (address: UInt64, count: Int)) -> [UInt8]? {
-        let memory = open("/proc/self/mem", O_RDONLY | O_CLOEXEC)
-        guard memory >= 0 else { return nil }
-        defer { close(memory) }
-        var bytes = [UInt8](repeating: 0, count: read.count)
-        return pread(memory, &bytes, read.count, off_t(clamping: read.address)) == read.count ? bytes : nil
+    mutating func tick() {
+        refresh()
+        longReads = readWatch.look().map { FatalRead($0) }
     }
 
     /// What a goodbye says. It names no request, since the client's earlier copies may have been executed.
@@ -86,17 +82,18 @@ struct Bulletin {
         let hasOtherSchema = told.schemaEdition != schema?.number ?? 0
         guard
             told.edition != edition || told.health != health || hasOtherSchema
-                || told.ticksAgo >= connection.statusTicks
+                || told.longReads != longReads || told.ticksAgo >= connection.statusTicks
         else {
             return false
         }
         if told.edition != edition { connection.send(.members(members)) }
         if hasOtherSchema { sendSchemas(to: connection) }
-        if let stuckRead, connection.version >= ClientProtocol.fatalReadVersion {
-            connection.send(.fatalRead(stuckRead))
+        if connection.version >= ClientProtocol.fatalReadVersion {
+            for read in longReads { connection.send(.fatalRead(read)) }
         }
         connection.send(.status(health, clock: monotonicNanoseconds() / 1_000))
         connection.told = self.told
+        connection.told.longReads = longReads
         return true
     }
 }

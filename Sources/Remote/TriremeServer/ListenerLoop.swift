@@ -165,7 +165,7 @@ final class ListenerLoop: @unchecked Sendable {
                 touch(connection)
             }
         }
-        served?.bulletin.refresh()
+        served?.bulletin.tick()
         for connection in connections.values {
             let stream = connection.stream
             // One that leaves may still be reading its last replies.

@@ -1,6 +1,7 @@
 // A service that crashes in a read, in a timer or at the end of a session, and its client (Tests/EndToEnd/contained.sh).
-//   serve FILE ID DIRECTORY ADDRESS format|open     read ADDRESSES abort|null|deep|route|slow|exit
+//   serve FILE ID DIRECTORY ADDRESS format|open     read ADDRESSES abort|null|deep|route|slow|exit|killed
 //   submit ADDRESSES timer|session     counts ADDRESSES
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -59,6 +60,9 @@ static void query(const void *state, const trireme_batch *reads, trireme_effects
         if (is(reads->commands[i], "null")) *(volatile char *)getenv("NO SUCH VARIABLE") = 1;
         if (is(reads->commands[i], "exit")) exit(1);
         if (is(reads->commands[i], "slow") && !sleep(5)) abort();
+        // As the kernel ends a process that has filled the memory.
+        if (is(reads->commands[i], "killed") && !sleep(1)) raise(SIGKILL);
+        if (is(reads->commands[i], "nap")) usleep(400000);
         if (is(reads->commands[i], "deep")) deep("x");
     }
     for (uint32_t i = 0; i < reads->count; i++) {
@@ -116,6 +120,8 @@ int main(int count, char **words) {
     trireme_query reads[READS];
     for (int i = 0; i < READS; i++) {
         snprintf(texts[i], sizeof texts[i], "%d", i);
+        // The replica counts as stuck before it comes to the slow read.
+        if (!strcmp(words[3], "slow") && i < 4) strcpy(texts[i], "nap");
         const char *text = i == BAD ? words[3] : texts[i];
         reads[i] = (trireme_query){.size = sizeof *reads, .data = text, .length = strlen(text), .tag = (uint64_t)i};
     }

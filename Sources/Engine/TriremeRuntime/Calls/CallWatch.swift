@@ -14,8 +14,6 @@ public struct CallWatch {
 
     private let notes: CallNotes
     private var seen = [(number: UInt64, nanoseconds: UInt64)](repeating: (0, 0), count: CallNotes.threads)
-    /// The same for the remote read that each call answers, by its address.
-    private var reads: [(address: UInt64?, nanoseconds: UInt64)] = Array(repeating: (nil, 0), count: CallNotes.threads)
     private var lookedAt: UInt64?
     private var readyNanoseconds: UInt64 = 0
     private var toldAt: UInt64?
@@ -37,11 +35,7 @@ public struct CallWatch {
             let present = notes.record(ofThread: thread).present
             let isSame = present?.number == seen[thread].number
             seen[thread] = (present?.number ?? 0, isSame ? seen[thread].nanoseconds + passed : 0)
-            let read = present?.call.read?.address
-            reads[thread] = (read, isSame && read == reads[thread].address ? reads[thread].nanoseconds + passed : 0)
-            guard var call = present?.call, seen[thread].nanoseconds > longestNanoseconds else { continue }
-            // Many short reads may add up to a long call. None of them is to blame.
-            if read != nil, reads[thread].nanoseconds < Self.stuckNanoseconds { call = MachineCall(.answer) }
+            guard let call = present?.call, seen[thread].nanoseconds > longestNanoseconds else { continue }
             longestNanoseconds = seen[thread].nanoseconds
             longest = (StuckCall(call: call, nanoseconds: longestNanoseconds), looks + 1)
             if longestNanoseconds >= Self.stuckNanoseconds { stuck = longest?.call }

@@ -67,9 +67,10 @@ final class Backlog {
     /// Outcomes that the present connection still sends for requests which no longer wait for them.
     @exclusivity(unchecked) var unwanted: Int = 0
 
-    /// The numbers of the reads that nobody waits for.
-    private var abandoned: Set<UInt64> = []
-    var isOldestAbandoned: Bool { abandoned.contains(oldest) }
+    /// The tags of the reads that nobody waits for. Each counts only below a request's number, since a later read may use the tag again.
+    private var abandoned: [UInt64: UInt64] = [:]
+    var isOldestAbandoned: Bool { oldest < abandoned[tag(at: 0), default: 0] }
+    private func tag(at place: Int) -> UInt64 { tags.bytes.loadUnaligned(fromByteOffset: 8 * place, as: UInt64.self) }
     var hasAbandoned: Bool { !abandoned.isEmpty }
 
     var count: Int { tags.count / 8 }
@@ -195,13 +196,11 @@ final class Backlog {
     }
 
     func abandon(tag: UInt64) {
-        guard
-            let place = (0..<count).first(where: {
-                tags.bytes.loadUnaligned(fromByteOffset: 8 * $0, as: UInt64.self) == tag
-            })
-        else { return }
-        if abandoned.count > 2 * count { abandoned = abandoned.filter { $0 >= oldest } }
-        abandoned.insert(oldest + UInt64(place))
+        if abandoned.count > 2 * count {
+            let present = Set((0..<count).map(self.tag(at:)))
+            abandoned = abandoned.filter { present.contains($0.key) }
+        }
+        if count > 0 { abandoned[tag] = oldest + UInt64(count) }
     }
 
     /// Between two connections: `keeps` sees each read, and may change its terms or remove it.
@@ -215,13 +214,14 @@ final class Backlog {
                 bytes: UnsafeRawBufferPointer(rebasing: bytes.bytes[offset...].prefix(run.byteCount)))
             items.removeFirst(Int(oldest - number))
             while items.count > 0 {
+                let isAbandoned = isOldestAbandoned
                 var read = (tag: removeOldest(), bytes: Array(items.removeFirst()), terms: run.terms)
-                if keeps(read.tag, read.bytes, abandoned.contains(oldest - 1), &read.terms) { kept.append(read) }
+                if keeps(read.tag, read.bytes, isAbandoned, &read.terms) { kept.append(read) }
             }
             (offset, number) = (offset + run.byteCount, oldest)
         }
         bytes.removeFirst(bytes.count)
-        (firstInRuns, sent, abandoned) = (oldest, (0, 0, oldest), [])
+        (firstInRuns, sent, abandoned) = (oldest, (0, 0, oldest), [:])
         for read in kept { read.bytes.withUnsafeBytes { append($0, count: 1, read.terms, tag: read.tag) } }
         closeRun()
     }

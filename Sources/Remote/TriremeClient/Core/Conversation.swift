@@ -33,8 +33,6 @@ package final class Conversation {
     private var stuckReplicas: [Int] = Conversation.queues.map { _ in 0 }
     /// For each backlog, how many replicas have ended without a word while its oldest read was in flight.
     private var lostReplicas: [Int] = Conversation.queues.map { _ in 0 }
-    /// What the present connection's replica is stuck in, or has crashed in.
-    package var fatalRead: FatalRead?
     private let claimsRanges: Bool
     /// Says whether nobody waits for a read any more. Such a read is not sent again, and its outcome may pass earlier ones.
     package var isAbandoned: ((_ tag: UInt64) -> Bool)?
@@ -66,6 +64,7 @@ package final class Conversation {
     var hasShed: Bool { !shed.isEmpty }
     package var hasUnread: Bool { unread != nil }
     var isWaiting: Bool { unanswered > 0 }
+    var hasReadsInFlight: Bool { Self.queues.contains { $0.isRead && backlogs[$0.index].inFlight > 0 } }
 
     // MARK: Requests
 
@@ -157,24 +156,24 @@ package final class Conversation {
         return true
     }
 
-    package func disconnect(at now: UInt64) {
+    /// - Parameter fatal: the reads in which the replica has died or stalled.
+    package func disconnect(at now: UInt64, fatal: [FatalRead] = []) {
         for backlog in backlogs { backlog.disconnect() }
         // Only what is in a backlog has a timeout.
         retryLocked(dueAt: .max)
         subscriptions.disconnect()
         session.disconnect(at: now)
         unread = nil
-        reviewReads()
+        reviewReads(fatal: fatal)
     }
 
     /// Keeps a read that has ended one replica from ending the next one ◆.
     /// Call it while no read is in flight.
-    package func reviewReads() {
-        let fatal = fatalRead.take()
+    package func reviewReads(fatal: [FatalRead] = []) {
         for queue in Self.queues
-        where queue.isRead && (fatal != nil || isAbandoned != nil || backlogs[queue.index].hasAbandoned) {
+        where queue.isRead && (!fatal.isEmpty || isAbandoned != nil || backlogs[queue.index].hasAbandoned) {
             backlogs[queue.index].review { tag, bytes, isMarked, terms in
-                if let fatal, FatalRead(bytes.dropLast(claimsRanges ? 2 : 0)) == fatal {
+                if !fatal.isEmpty, fatal.contains(FatalRead(bytes.dropLast(claimsRanges ? 2 : 0))) {
                     terms.isFatal = true
                 }
                 guard isMarked || isAbandoned?(tag) == true else { return true }
@@ -360,7 +359,7 @@ package final class Conversation {
         }
     }
 
-    /// A ready replica's connection has broken. A process that calls `_exit` or runs out of memory in a read cannot name it, and that read must not end
+    /// A ready replica's connection has broken. A process that calls `_exit` in a short read cannot name it, and that read must not end
     /// every restart.
     package func noteLostReplica() {
         for queue in Self.queues where queue.isRead && backlogs[queue.index].inFlight > 0 {

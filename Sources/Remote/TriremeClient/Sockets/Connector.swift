@@ -191,8 +191,7 @@ final class Connector {
         case .status(let health, let clock):
             // Before the welcome it only says that the replica is checking the secret.
             guard link.cluster != nil else { break }
-            link.health = health
-            if health != .stuck { conversation.fatalRead = nil }
+            link.noteStatus(health, hasReadsInFlight: conversation.hasReadsInFlight)
             link.clock.note(clock, now: monotonicNanoseconds())
             if health == .ready {
                 route.noteService()
@@ -203,7 +202,7 @@ final class Connector {
         case .schemas(let found) where settings.asksForSchema: toldSchema = found.last
         case .schemas(let found): try schemas?.take(found)
         case .goodbye(let error): throw error
-        case .fatalRead(let read): conversation.fatalRead = read
+        case .fatalRead(let read): link.suspects.note(read)
         case .subscriptionEnded(let id, let error) where error.code == .trimmed:
             guard conversation.goesOn(subscription: id, after: error, of: link.endpoint, replicas: route.replicaCount)
             else { break }
@@ -267,10 +266,9 @@ final class Connector {
 
     private func leave(_ error: TriremeError) {
         if link?.health == .stuck { conversation.noteStuckReplica() }
-        if link?.health == .ready, link?.isBroken == true, conversation.fatalRead == nil {
-            conversation.noteLostReplica()
-        }
-        disconnect()
+        let fatal = link.map { $0.suspects.fatal(hasDiedOrStalled: $0.isBroken || $0.health == .stuck) } ?? []
+        if link?.health == .ready, link?.isBroken == true, fatal.isEmpty { conversation.noteLostReplica() }
+        disconnect(fatal: fatal)
         var failure = error
         do {
             if let addresses = try settings.directions?().get() {
@@ -282,7 +280,7 @@ final class Connector {
         refusal = lasting
     }
 
-    private func disconnect() {
+    private func disconnect(fatal: [FatalRead] = []) {
         readiness?.watch(nil)
         if let link = link.take() {
             link.stream.shutDown()
@@ -290,7 +288,7 @@ final class Connector {
         }
         (failure, awaited) = (nil, nil)
         schemas?.forget()
-        conversation.disconnect(at: monotonicNanoseconds())
+        conversation.disconnect(at: monotonicNanoseconds(), fatal: fatal)
     }
 
     private func connect() {

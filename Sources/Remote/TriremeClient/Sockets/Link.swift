@@ -14,6 +14,7 @@ final class Link {
     var cluster: ClusterID?
     var clock: ReplicaClock = ReplicaClock()
     var health: ReplicaHealth = .ready
+    var suspects: SuspectReads = SuspectReads()
     /// Whether the other end has closed or reset the connection.
     private(set) var isBroken: Bool = false
 
@@ -82,6 +83,12 @@ final class Link {
         guard let frame = Frame(stream.input.bytes), let body = frame.body else { return nil }
         stream.input.removeFirst(frame.totalBytes)
         return try ReplicaMessage(kind: frame.kind, body: body)
+    }
+
+    /// A stuck replica that gets from one long read to the next is not left yet. It may still come to one that hangs, and has to name that.
+    func noteStatus(_ health: ReplicaHealth, hasReadsInFlight: Bool) {
+        self.health = health
+        if suspects.noteStatus(), health == .stuck, hasReadsInFlight { spans.unready = 0 }
     }
 
     /// Adds time, and throws if the client should try another replica.
