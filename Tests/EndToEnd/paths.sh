@@ -44,6 +44,13 @@ for host in 1 2 3; do ip -n "${PREFIX}n$host" link set eth0 mtu 1300; done
 written 3 || die "paths: a value of some kilobytes is never written where the hosts' own MTU falls to 1300"
 say "paths: values of all sizes are written while the MTU changes between 9000 and 1300"
 
+ip netns exec "${PREFIX}n3" nft 'table ip narrow { chain in { type filter hook input priority 0; udp length > 1000 drop; }; }'
+eventually 60 counter_is 1 member2Fault 3 || die "paths: nobody notices that host 3 gets only short datagrams"
+said 1 "the link of replica 2 carries short datagrams"
+! "$TRIREME" member ok-to-stop 0 --data "$WORK/1" >/dev/null 2>&1 || die "paths: ok-to-stop counts on a member that gets no batches"
+ip netns exec "${PREFIX}n3" nft delete table ip narrow
+eventually 30 "$TRIREME" member ok-to-stop 0 --data "$WORK/1" >/dev/null || die "paths: the member does not count again"
+
 # What a switch does that looks who joined, where nobody asks them.
 forward() { for host in 1 2 3; do switch "p$host" type bridge_slave mcast_flood "$1"; done; }
 gap=$(longest 2 forward off)

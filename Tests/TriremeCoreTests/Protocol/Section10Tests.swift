@@ -238,6 +238,22 @@ import TriremeCore
         }
         #expect(proposals.contains { $0.entry.kind == .cut })
     }
+    @Test func aFounderThatLearnsNothingHoldsNoVersionBackAfterASlowFirstDecision() {
+        let offers = Versions(level: Versions.shortLevelMaximum, machine: 2)
+        let short = Versions(level: Versions.shortLevelMaximum, machine: 1)
+        let single = sequencer(offers: offers, isNew: true)
+        func run(_ milliseconds: Int, learnt: UInt64) -> [Entry] {
+            (0..<milliseconds).flatMap { _ in
+                single.echo(from: 1) { ($0.knows, $0.commitIndex) = (learnt > 0 ? offers : short, learnt) }
+                single.echo(from: 2) { $0.knows = short }
+                return single.turn(milliseconds: 1).proposals.filter { $0.slot == 2 }.map(\.entry)
+            }
+        }
+        _ = run(400, learnt: 0)
+        decide(single, 1)
+        single.append(batch(0, 1))
+        #expect(run(200, learnt: 1).first == Entry(offers))
+    }
     // ◆ A founder of an older release keeps its say.
     @Test(arguments: [4, Versions.shortLevelMaximum]) func aFounderThatFallsSilentHoldsNoRaiseBack(told: UInt8) {
         let newer = Versions(level: Versions.shortLevelMaximum, machine: 1)

@@ -232,6 +232,19 @@ func b(_ round: UInt32, _ owner: Int, of named: Int...) -> Ballot {
 
     // MARK: What it is for
 
+    @Test func aBallotThatLackedMembersIsRenewedWhenTheyReturn() {
+        let cluster = Cluster(5, q1: 4, q2: 2, seed: 5, announced: 5)
+        func named() -> Int? {
+            cluster.run(milliseconds: 2_000)
+            return cluster.nodes.first { $0.isUp && $0.core.election.role == .sequencer }?.core.election.currentBallot
+                .announced.count
+        }
+        cluster.crash(4)
+        #expect(named() == 0)
+        cluster.restart(4)
+        #expect(named() == 5)
+    }
+
     /// After a ballot that names nobody, three of five could not elect again.
     @Test(arguments: [0, 2]) func aSetbackEndsTheNamingOnlyWhileAWholeQ1CanVote(down: Int) {
         let cluster = Cluster(5, q1: 4, q2: 2, seed: 5, announced: 2)

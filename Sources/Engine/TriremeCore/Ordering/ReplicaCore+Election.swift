@@ -263,7 +263,9 @@ extension ReplicaCore {
         let isWary = setbacks.failed == election.currentBallot || !laneWatch.unsent.isEmpty
         saw(ballot)
         if kind == nil, configuration.ordering == .fast, ballot.kind == .classic { fast.interruption = ballot }
-        if configuration.announced > 0, avoidsNames { setbacks.unannounced = ballot }
+        if configuration.announced > 0, ballot.kind == .classic, ballot.announced.isEmpty {
+            setbacks.unannounced = ballot
+        }
         election.role = .candidate
         election.calmUntil = 0
         election.candidacies += 1

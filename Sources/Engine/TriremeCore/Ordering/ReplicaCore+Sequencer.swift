@@ -13,6 +13,8 @@ struct Sequencing {
     /// Sum of the others' counts of votes that had to wait for data, when it was last looked at.
     var waits: UInt64 = 0
     var raisedAt: UInt64 = 0
+    /// When this term began.
+    var beganAt: UInt64 = 0
     /// The next cut waits until then: while links are full or round trips are long, or for a due time or a turn.
     var nextCutAt: UInt64 = 0
     /// Whom it hands over to, since when, and when it last said so.
@@ -56,6 +58,7 @@ extension ReplicaCore {
         sequencing.nextSlot = learner.commitIndex + 1
         sequencing.lastCut = learner.committed
         sequencing.raisedAt = now
+        sequencing.beganAt = now
         election.proposedFirst = sequencing.firstSlot
         opened(from: anyFrom)
         fast.kindChoice.began(now: now)

@@ -62,7 +62,7 @@ extension ReplicaCore {
     }
     /// A founder gets less time after a slow first decision, since the first cut cannot wait much longer.
     private var isLearningOverdue: Bool {
-        now - learner.lastCommitAt > (now - sequencing.raisedAt > founderWait ? timeouts.stuck / 4 : founderWait)
+        now - learner.lastCommitAt > (now - sequencing.beganAt > founderWait ? timeouts.stuck / 4 : founderWait)
     }
     /// Until it has seen the cluster version rise, every recent release tells the same. Anything else is its real limit ◆.
     private func hasToldLimit(_ member: ReplicaID) -> Bool {
@@ -89,7 +89,8 @@ extension ReplicaCore {
         let (offers, inForce) = (configuration.offers, learner.committed.versions)
         guard offers.machine > inForce.machine || offers.level > max(inForce.level, Versions.shortLevelMaximum),
             isFounding,
-            now - sequencing.raisedAt < founderWait + timeouts.stuck / 8
+            now - sequencing.beganAt < founderWait + timeouts.stuck / 8
+                || now - learner.lastCommitAt <= timeouts.stuck / 4
         else { return false }
         return sequencing.nextSlot > learner.commitIndex + 1 || needsLateFounders
             || membership.others.contains {

@@ -5,6 +5,8 @@ public enum MemberFault: UInt64, Sendable {
     case none = 0
     case unsentBatches = 1
     case failedTerm = 2
+    /// Only short datagrams pass. The transport finds this, not the core.
+    case narrowPath = 3
 }
 
 /// Nothing here bears on safety.
@@ -26,7 +28,7 @@ struct Setbacks {
     /// The last ballot that has failed, and the last one whose phase 1 this incarnation has seen.
     private(set) var failed: Ballot?
     var prepared: Ballot?
-    /// The last own ballot that names nobody because of a setback.
+    /// The last own ballot that names nobody, because of a setback or for lack of members.
     var unannounced: Ballot?
 
     init(_ timing: Timing) { leastPause = 10 * timing.stuckNanoseconds }

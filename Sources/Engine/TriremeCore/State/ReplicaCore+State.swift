@@ -274,6 +274,7 @@ extension Sequencing {
         w.leaveOut(&optimism, as: Sequencing.optimismStart)
         w.leaveOut(&waits, as: 0)
         w.leaveOut(time: &raisedAt)
+        w.leaveOut(time: &beganAt)
         w.leaveOut(time: &nextCutAt)
         w.visit(&successor, or: ReplicaID(0)) { $0.visit(&$1) }
         w.leaveOut(time: &handOverSince)

@@ -37,6 +37,9 @@ public enum Alarm: Hashable, Sendable {
             return
                 "member: replica \(member) runs with another clusterID, so its datagrams are dropped. All members need the same file: copy that of the members whose data you want to keep to "
                 + "every host. Move the other members' directories aside, and start those once with --join"
+        case .fault(let member) where report.members[member].fault == .narrowPath:
+            return
+                "network: the link of \(Self.name(member, report)) carries short datagrams, but none of 1,280 bytes, which batches need; check its MTU and its firewall"
         case .fault(let member):
             return report.members[member].fault == .unsentBatches
                 ? "network: the batches of \(Self.name(member, report)) reach no other member, so its clients wait; check its link, its MTU and its firewall"

@@ -26,6 +26,12 @@ struct Reporter {
         engine.outbox.followMembers(core: engine.core, network: &engine.network)
         swap(&report.members, &spareMembers)
         engine.report(unicastMembers: engine.network.unicastMembers, into: &report)
+        var heard = MemberSet()
+        for member in engine.core.membership.all where report.members[member.index].isHeard { heard.insert(member) }
+        for member in engine.network.findNarrowPaths(heard: heard)
+        where report.members[member.index].fault != .unsentBatches {
+            report.members[member.index].fault = .narrowPath
+        }
         for member in report.members.indices where report.members[member].role != .vacant {
             let otherAt = engine.network.otherClusterAt[member]
             report.members[member].address = engine.network.address(of: ReplicaID(member))

@@ -109,7 +109,10 @@ extension ReplicaReport {
         ("member0WindowBytes", "Bytes that may be in flight to the member; 0: not measured."),
         ("member0IsMulticastLossy", "1 while the member gets unicast because multicast loses too much."),
         ("member0IsLinkSlow", "1 while the member is behind because its link is too slow."),
-        ("member0Fault", "1 while the member's batches reach nobody; 2 after it has failed as the sequencer."),
+        (
+            "member0Fault",
+            "1 while the member's batches reach nobody; 2 after it has failed as the sequencer; 3 while its link carries only short datagrams."
+        ),
         ("member0IsOutvoted", "1 while a majority has outvoted the member's state."),
         ("member0HasOtherEvents", "1 while the member's events differ from this replica's, and its state does not."),
     ]

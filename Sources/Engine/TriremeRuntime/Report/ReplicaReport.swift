@@ -102,6 +102,9 @@ public struct ReplicaReport: Sendable, Equatable {
         /// Why the cluster cannot rely on it, although it runs and may vote. The words follow "member 2".
         package var defect: String? {
             if isOutvoted { return "has a state that differs from the majority's: run trireme member resync there" }
+            if fault == .narrowPath {
+                return "loses all datagrams of 1,280 bytes: check its link, its MTU and its firewall"
+            }
             return fault == .unsentBatches
                 ? "sends batches that reach no other member: check its link, its MTU and its firewall" : nil
         }

@@ -53,6 +53,8 @@ public struct PathSizes: Sendable {
         var first: UInt64 = 0
         var newest: UInt64 = 0
         var best = 0
+        /// The last round in which the member was not heard at all.
+        var excused: UInt64 = 0
     }
 
     /// Rising; the last one is what this host's interface, or the operator, allows.
@@ -91,7 +93,7 @@ public struct PathSizes: Sendable {
     /// The paths to all but these members count no more.
     public mutating func keepOnly(_ members: UInt16) { able &= members }
     private mutating func reset(_ index: Int, boot: UInt64) {
-        peers[index] = Peer(boot: boot, best: sizes.count - 1)
+        peers[index] = Peer(boot: boot, best: sizes.count - 1, excused: round)
     }
     private mutating func hurry(now: UInt64) {
         fastLeft = Self.fastRounds
@@ -147,6 +149,18 @@ public struct PathSizes: Sendable {
             }!
         }
         peers[peer.index] = known
+    }
+
+    /// The members at fault where a path carries short datagrams, but for seconds not even those of the least MTU.
+    /// If that holds for the paths to several members and to all that are heard, the fault is this replica's.
+    public mutating func findNarrow(heard: MemberSet, me: ReplicaID) -> MemberSet {
+        var narrow = MemberSet()
+        for member in MemberSet(bits: able) {
+            if !heard.contains(member) { peers[member.index].excused = round }
+            let unanswered = round - max(peers[member.index].newest, peers[member.index].excused)
+            if unanswered >= 2 * Self.fastRounds { narrow.insert(member) }
+        }
+        return narrow.count > 1 && narrow.bits == heard.bits & able ? MemberSet(bits: 1 << UInt16(me.rawValue)) : narrow
     }
 
     /// The MTU that all members carry, as far as is known.

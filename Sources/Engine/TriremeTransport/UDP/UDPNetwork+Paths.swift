@@ -14,6 +14,10 @@ extension UDPNetwork {
     var asksPaths: Bool { packetSends != nil }
     /// Bytes that the next datagrams may have, IP's header included.
     public var mtuBytes: Int { paths.mtuBytes }
+    /// See ``PathSizes/findNarrow(heard:me:)``.
+    public mutating func findNarrowPaths(heard: MemberSet) -> MemberSet {
+        paths.findNarrow(heard: heard, me: options.origin.me)
+    }
 
     /// Members that are sent their own copies, one bit each.
     public var unicastMembers: UInt16 {

@@ -71,8 +71,8 @@ extension ReplicaCore {
 
     /// Too few of those whom this round names can decide anything, and others could: a new round names them.
     mutating func renewAnnouncement(into effects: inout Effects) {
-        if setbacks.unannounced == election.currentBallot, sequencing.successor == nil, !announcement(.classic).isEmpty,
-            couldBeElected
+        if setbacks.unannounced == election.currentBallot, sequencing.successor == nil, kindToOpen == .classic,
+            !announcement(.classic).isEmpty, couldBeElected
         {
             return takeBallot(into: &effects)
         }
