@@ -45,7 +45,8 @@ written 3 || die "paths: a value of some kilobytes is never written where the ho
 say "paths: values of all sizes are written while the MTU changes between 9000 and 1300"
 
 ip netns exec "${PREFIX}n3" nft 'table ip narrow { chain in { type filter hook input priority 0; udp length > 1000 drop; }; }'
-eventually 60 counter_is 1 member2Fault 3 || die "paths: nobody notices that host 3 gets only short datagrams"
+is_named() { [[ $("$TRIREME" status --ready "$WORK/1") == *"the link of replica 2 carries short datagrams"* ]]; }
+eventually 60 is_named || die "paths: nobody notices that host 3 gets only short datagrams"
 said 1 "the link of replica 2 carries short datagrams"
 ! "$TRIREME" member ok-to-stop 0 --data "$WORK/1" >/dev/null 2>&1 || die "paths: ok-to-stop counts on a member that gets no batches"
 ip netns exec "${PREFIX}n3" nft delete table ip narrow

@@ -40,7 +40,7 @@ struct Bulletin {
         }
     }
 
-    private mutating func refresh() {
+    mutating func refresh() {
         let report = host.board.report
         let present = Self.members(in: report, of: host, ownAddress: address)
         if present != members { (members, edition) = (present, edition + 1) }

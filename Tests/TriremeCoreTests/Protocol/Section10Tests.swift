@@ -246,6 +246,7 @@ import TriremeCore
             (0..<milliseconds).flatMap { _ in
                 single.echo(from: 1) { ($0.knows, $0.commitIndex) = (learnt > 0 ? offers : short, learnt) }
                 single.echo(from: 2) { $0.knows = short }
+                single.durable()
                 return single.turn(milliseconds: 1).proposals.filter { $0.slot == 2 }.map(\.entry)
             }
         }

@@ -260,10 +260,14 @@ extension ReplicaCore {
         let ballot = Ballot(
             epoch: epoch, round: round, owner: me, kind: kind ?? kindToOpen,
             announced: isForgetful ? MemberSet() : announcement(kind ?? kindToOpen))
+        // A ballot that names nobody for a change of the members must last until that is decided.
+        let isForMembers = isForgetful || epochs.proposes || epochs.wish != nil
         let isWary = setbacks.failed == election.currentBallot || !laneWatch.unsent.isEmpty
         saw(ballot)
         if kind == nil, configuration.ordering == .fast, ballot.kind == .classic { fast.interruption = ballot }
-        if configuration.announced > 0, ballot.kind == .classic, ballot.announced.isEmpty {
+        if configuration.announced > 0,
+            avoidsNames || ballot.kind == .classic && ballot.announced.isEmpty && !isForMembers
+        {
             setbacks.unannounced = ballot
         }
         election.role = .candidate
