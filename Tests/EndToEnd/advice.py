@@ -293,7 +293,8 @@ def emptied(count: int, cluster: Cluster) -> None:
     for member in range(count):
         cluster.ends(member, "was deleted or moved while this replica ran", seconds=6)
     # A replica may have written this file again before it ended.
-    (cluster.directory(0) / "access").touch()
+    for name in ("access.new", "store"):
+        (cluster.directory(0) / name).touch()
     for member in range(count):
         cluster.refuses(member, JOIN)
     join(cluster, *range(count))

@@ -45,10 +45,12 @@ written 3 || die "paths: a value of some kilobytes is never written where the ho
 say "paths: values of all sizes are written while the MTU changes between 9000 and 1300"
 
 ip netns exec "${PREFIX}n3" nft 'table ip narrow { chain in { type filter hook input priority 0; udp length > 1000 drop; }; }'
-is_named() { [[ $("$TRIREME" status --ready "$WORK/1") == *"the link of replica 2 carries short datagrams"* ]]; }
-eventually 60 is_named || die "paths: nobody notices that host 3 gets only short datagrams"
-said 1 "the link of replica 2 carries short datagrams"
-! "$TRIREME" member ok-to-stop 0 --data "$WORK/1" >/dev/null 2>&1 || die "paths: ok-to-stop counts on a member that gets no batches"
+# names HOST MEMBER
+names() { [[ $("$TRIREME" status --ready "$WORK/$1") == *"between replica $2 and this replica carries short datagrams"* ]]; }
+eventually 60 names 1 2 && eventually 60 names 3 1 || die "paths: a host does not notice that host 3 gets only short datagrams"
+for host in 1 3; do
+    refuses 'only short datagrams' "$TRIREME" member ok-to-stop 0 --data "$WORK/$host"
+done
 ip netns exec "${PREFIX}n3" nft delete table ip narrow
 eventually 30 "$TRIREME" member ok-to-stop 0 --data "$WORK/1" >/dev/null || die "paths: the member does not count again"
 

@@ -396,15 +396,20 @@ private final class World {
         }
     }
 
-    @Test func aLongReadIsFatalOnlyIfItsReplicaDiesInIt() {
+    @Test func aLongReadIsFatalOnlyIfItsReplicaDiesOrStallsInIt() {
         var suspects = SuspectReads()
-        let read = FatalRead([1])
-        suspects.note(read)
-        #expect(suspects.fatal(hasDiedOrStalled: false) == [read])
-        _ = suspects.noteStatus()
-        #expect([true, false].map(suspects.fatal) == [[read], []])
-        let hasMovedOn = suspects.noteStatus()
-        #expect(hasMovedOn && suspects.fatal(hasDiedOrStalled: true).isEmpty)
+        let (first, second) = (FatalRead([1]), FatalRead([2]))
+        func fatal(isBroken: Bool = false) -> [FatalRead] { suspects.fatal(isBroken: isBroken, stall: 500) }
+        func movesOn(to read: FatalRead, at time: UInt64) -> Bool {
+            suspects.note(read)
+            return suspects.noteStatus(now: time)
+        }
+        #expect(movesOn(to: first, at: 0) && fatal().isEmpty && fatal(isBroken: true) == [first])
+        #expect(!movesOn(to: first, at: 500) && fatal() == [first])
+        #expect(movesOn(to: second, at: 600) && fatal().isEmpty)
+        suspects.note(first)
+        suspects.noteGoodbye()
+        #expect(fatal(isBroken: true) == [first])
     }
 
     @Test func aReadIsGivenUpWithItsThirdReplica() throws {

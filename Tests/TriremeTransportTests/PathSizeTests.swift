@@ -46,17 +46,20 @@ private struct Paths {
         #expect(paths.sizes.mtuBytes == 1_500 && paths.sizes.narrowest == ReplicaID(2))
     }
 
-    @Test(arguments: [([9_000, 1_000], [1, 2], [2]), ([1_000, 1_000], [1, 2], [0]), ([1_280, 0], [1], [])])
-    func aMemberThatIsHeardAndGetsNoQuestionIsAtFault(carried: [Int], heard: [Int], atFault: [Int]) {
+    @Test func aPathIsNarrowIfNoQuestionPassesInEitherDirection() {
         var paths = Paths()
-        paths.carried = carried
-        paths.run(milliseconds: 8_000)
-        #expect(paths.sizes.findNarrow(heard: MemberSet(heard), me: ReplicaID(0)) == MemberSet(atFault))
+        func narrow(among connected: [Int] = [1, 2], allAsk: Bool = false) -> [Int] {
+            paths.sizes.findNarrow(among: MemberSet(connected), allAsk: allAsk).members
+        }
+        paths.carried = [1_280, 1_000]
+        paths.run(milliseconds: 6_000)
+        #expect(narrow() == [2])
         // A member that was silent gets time to answer.
-        #expect(paths.sizes.findNarrow(heard: MemberSet([1, 2]), me: ReplicaID(0)) == MemberSet(atFault))
+        #expect(narrow(among: [1]).isEmpty && narrow().isEmpty)
         paths.carried = [9_000, 9_000]
-        paths.run(milliseconds: 600)
-        #expect(paths.sizes.findNarrow(heard: MemberSet([1, 2]), me: ReplicaID(0)).isEmpty)
+        paths.run(milliseconds: 6_000)
+        paths.sizes.noteQuestion(from: ReplicaID(2))
+        #expect(narrow(allAsk: true) == [1])
     }
 
     @Test(arguments: [(1_472, 1_450), (8_950, 8_800), (1_300, 1_280), (5_000, 4_000)])

@@ -241,10 +241,15 @@ import TriremeCore
     @Test func aFounderThatLearnsNothingHoldsNoVersionBackAfterASlowFirstDecision() {
         let offers = Versions(level: Versions.shortLevelMaximum, machine: 2)
         let short = Versions(level: Versions.shortLevelMaximum, machine: 1)
-        let single = sequencer(offers: offers, isNew: true)
+        let single = Single(offers: offers)
+        let ballot = single.stand()
+        for member in 1...2 { hear(single, member, offers: short) }
+        _ = single.turn()
+        single.durable()
+        single.sendPromise(ballot, from: 1)
         func run(_ milliseconds: Int, learnt: UInt64) -> [Entry] {
             (0..<milliseconds).flatMap { _ in
-                single.echo(from: 1) { ($0.knows, $0.commitIndex) = (learnt > 0 ? offers : short, learnt) }
+                single.echo(from: 1, level: 2) { ($0.knows, $0.commitIndex) = (learnt > 0 ? offers : short, learnt) }
                 single.echo(from: 2) { $0.knows = short }
                 single.durable()
                 return single.turn(milliseconds: 1).proposals.filter { $0.slot == 2 }.map(\.entry)

@@ -26,9 +26,10 @@ struct Reporter {
         engine.outbox.followMembers(core: engine.core, network: &engine.network)
         swap(&report.members, &spareMembers)
         engine.report(unicastMembers: engine.network.unicastMembers, into: &report)
-        var heard = MemberSet()
-        for member in engine.core.membership.all where report.members[member.index].isHeard { heard.insert(member) }
-        for member in engine.network.findNarrowPaths(heard: heard)
+        var connected = MemberSet()
+        for member in engine.core.membership.all
+        where report.members[member.index].isHeard && !report.members[member.index].isDeaf { connected.insert(member) }
+        for member in engine.network.findNarrowPaths(among: connected)
         where report.members[member.index].fault != .unsentBatches {
             report.members[member.index].fault = .narrowPath
         }

@@ -103,7 +103,7 @@ public struct ReplicaReport: Sendable, Equatable {
         package var defect: String? {
             if isOutvoted { return "has a state that differs from the majority's: run trireme member resync there" }
             if fault == .narrowPath {
-                return "loses all datagrams of 1,280 bytes: check its link, its MTU and its firewall"
+                return "exchanges only short datagrams with this replica: check the MTU and the firewall of both"
             }
             return fault == .unsentBatches
                 ? "sends batches that reach no other member: check its link, its MTU and its firewall" : nil

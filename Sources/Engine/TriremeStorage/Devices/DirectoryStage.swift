@@ -36,7 +36,7 @@ public enum DirectoryStage: Equatable, Sendable {
             return
         }
         // A replica may write these between the emptying of its directory and the moment when it notices that.
-        if Set(names).isSubset(of: ["access", "schema"]), let name = names.first {
+        if names.allSatisfy({ Self.notes.contains($0.replacing(".new", with: "")) }), let name = names.first {
             self = .withoutSuperblock(evidence: name)
             return
         }
@@ -77,6 +77,8 @@ public enum DirectoryStage: Equatable, Sendable {
         if let stranger { self = .foreign(stranger) } else { self = hasAllFiles ? .prepared : .unfinished }
     }
 
+    /// Files that a running replica writes again when their content changes.
+    private static let notes: Set<String> = ["access", "addresses", "required-access", "schema", "store"]
     /// There until a restored directory is whole.
     static let restoringName = "restoring"
     /// What a first start makes before its superblock is whole.

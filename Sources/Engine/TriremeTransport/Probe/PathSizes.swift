@@ -53,8 +53,8 @@ public struct PathSizes: Sendable {
         var first: UInt64 = 0
         var newest: UInt64 = 0
         var best = 0
-        /// The last round in which the member was not heard at all.
-        var excused: UInt64 = 0
+        /// When a question last reached the member, and when one of its own last arrived, as ``elapsed``.
+        var passedAt: (to: UInt64, from: UInt64) = (0, 0)
     }
 
     /// Rising; the last one is what this host's interface, or the operator, allows.
@@ -64,6 +64,8 @@ public struct PathSizes: Sendable {
     private var able: UInt16 = 0
     private var round: UInt64 = 0
     private var fastLeft = 0
+    /// The sum of the rounds' intervals. Unlike a clock, it stands still while this process does.
+    private var elapsed: UInt64 = 0
     private var missing: UInt16 = 0
     /// When ``begin(now:)`` has something to do.
     public private(set) var deadline = UInt64.max
@@ -93,7 +95,7 @@ public struct PathSizes: Sendable {
     /// The paths to all but these members count no more.
     public mutating func keepOnly(_ members: UInt16) { able &= members }
     private mutating func reset(_ index: Int, boot: UInt64) {
-        peers[index] = Peer(boot: boot, best: sizes.count - 1, excused: round)
+        peers[index] = Peer(boot: boot, best: sizes.count - 1, passedAt: (elapsed, elapsed))
     }
     private mutating func hurry(now: UInt64) {
         fastLeft = Self.fastRounds
@@ -117,6 +119,7 @@ public struct PathSizes: Sendable {
         let isFast = missing != 0 && fastLeft > 0
         if isFast { fastLeft -= 1 }
         deadline = now + (isFast ? Self.fastNanoseconds : Self.slowNanoseconds)
+        elapsed += deadline - now
         return round
     }
 
@@ -138,6 +141,7 @@ public struct PathSizes: Sendable {
             let size = sizes.firstIndex(of: Int(truncatingIfNeeded: answer.mtuBytes))
         else { return }
         var known = peers[peer.index]
+        known.passedAt.to = elapsed
         // It was silent, and is back: perhaps over another path.
         if known.newest > 0, answer.round > known.newest + Self.lossesInRow { hurry(now: now) }
         known.arrived[size] = max(known.arrived[size], answer.round)
@@ -151,16 +155,22 @@ public struct PathSizes: Sendable {
         peers[peer.index] = known
     }
 
-    /// The members at fault where a path carries short datagrams, but for seconds not even those of the least MTU.
-    /// If that holds for the paths to several members and to all that are heard, the fault is this replica's.
-    public mutating func findNarrow(heard: MemberSet, me: ReplicaID) -> MemberSet {
+    public mutating func noteQuestion(from peer: ReplicaID) { peers[peer.index].passedAt.from = elapsed }
+
+    /// The members with which short datagrams pass both ways, but for 5 s not even those of the least MTU.
+    ///
+    /// - Parameters:
+    ///   - connected: those that are heard, and hear this replica.
+    ///   - allAsk: whether every member sends questions too. An earlier release sends none over an address on `lo`.
+    public mutating func findNarrow(among connected: MemberSet, allAsk: Bool) -> MemberSet {
         var narrow = MemberSet()
         for member in MemberSet(bits: able) {
-            if !heard.contains(member) { peers[member.index].excused = round }
-            let unanswered = round - max(peers[member.index].newest, peers[member.index].excused)
-            if unanswered >= 2 * Self.fastRounds { narrow.insert(member) }
+            if !connected.contains(member) { peers[member.index].passedAt = (elapsed, elapsed) }
+            if !allAsk { noteQuestion(from: member) }
+            let (to, from) = peers[member.index].passedAt
+            if elapsed - min(to, from) > 10 * Self.slowNanoseconds { narrow.insert(member) }
         }
-        return narrow.count > 1 && narrow.bits == heard.bits & able ? MemberSet(bits: 1 << UInt16(me.rawValue)) : narrow
+        return narrow
     }
 
     /// The MTU that all members carry, as far as is known.

@@ -14,9 +14,9 @@ extension UDPNetwork {
     var asksPaths: Bool { packetSends != nil }
     /// Bytes that the next datagrams may have, IP's header included.
     public var mtuBytes: Int { paths.mtuBytes }
-    /// See ``PathSizes/findNarrow(heard:me:)``.
-    public mutating func findNarrowPaths(heard: MemberSet) -> MemberSet {
-        paths.findNarrow(heard: heard, me: options.origin.me)
+    /// See ``PathSizes/findNarrow(among:allAsk:)``.
+    public mutating func findNarrowPaths(among connected: MemberSet) -> MemberSet {
+        paths.findNarrow(among: connected, allAsk: packets != nil)
     }
 
     /// Members that are sent their own copies, one bit each.

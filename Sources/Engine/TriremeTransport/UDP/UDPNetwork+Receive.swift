@@ -230,6 +230,8 @@ extension UDPNetwork {
             counters.probesReceived &+= 1
             probes.received(probe, from: from, now: now)
             if probe.answersPaths, asksPaths { paths.met(from, boot: probe.boot, now: now) }
+            // It has gone back to the first release.
+            if !probe.answersPaths { paths.keepOnly(~(1 << UInt16(from.rawValue))) }
         } else if kind == .probeReply, let reply = ProbeReply(reading: body.bytes) {
             probes.received(reply, from: from, now: now)
             if reply.boot == probes.boot {
@@ -242,6 +244,7 @@ extension UDPNetwork {
         } else if kind == .pathQuestion, let question = PathQuestion(reading: body.bytes),
             messageBytes >= question.datagramBytes
         {
+            paths.noteQuestion(from: from)
             send(.pathAnswer, UnsafeRawBufferPointer(rebasing: body[..<PathQuestion.bytes]), to: from)
         } else if kind == .pathAnswer, let answer = PathQuestion(reading: body.bytes) {
             paths.received(answer, boot: probes.boot, from: from, now: now)

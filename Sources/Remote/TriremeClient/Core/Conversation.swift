@@ -175,6 +175,8 @@ package final class Conversation {
             backlogs[queue.index].review { tag, bytes, isMarked, terms in
                 if !fatal.isEmpty, fatal.contains(FatalRead(bytes.dropLast(claimsRanges ? 2 : 0))) {
                     terms.isFatal = true
+                    // The other reads are not to blame.
+                    (stuckReplicas[queue.index], lostReplicas[queue.index]) = (0, 0)
                 }
                 guard isMarked || isAbandoned?(tag) == true else { return true }
                 settled.append((tag, .refused(TriremeError(.notSubmitted, "nobody waits for the read any more"))))

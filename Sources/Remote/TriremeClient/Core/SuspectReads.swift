@@ -6,18 +6,29 @@ package struct SuspectReads {
     private static let countMaximum: Int = 128
     /// Named since the last status. If no status follows, the replica has crashed in them.
     private var named: [FatalRead] = []
-    /// Named right before the last status: the replica had been in them for long.
-    private var running: [FatalRead] = []
+    /// Named right before the last status, each with the time of the first status that had it.
+    private var running: [(read: FatalRead, since: UInt64)] = []
+    private var statusAt: UInt64 = 0
+    private var hasSaidGoodbye: Bool = false
 
     package init() {}
 
+    package var hasLongRead: Bool { !running.isEmpty }
+
     package mutating func note(_ read: FatalRead) { if named.count < Self.countMaximum { named.append(read) } }
     /// Returns whether the replica has moved on since the status before.
-    package mutating func noteStatus() -> Bool {
-        defer { (running, named) = (named, []) }
-        return running != named
+    package mutating func noteStatus(now: UInt64) -> Bool {
+        let former = running
+        running = exchange(&named, with: []).map { read in former.first { $0.read == read } ?? (read, now) }
+        statusAt = now
+        return !former.elementsEqual(running) { $0.read == $1.read }
     }
+    package mutating func noteGoodbye() { hasSaidGoodbye = true }
 
     /// A read that is only slow goes to the next replica after a goodbye or a partition, like any other.
-    package func fatal(hasDiedOrStalled: Bool) -> [FatalRead] { hasDiedOrStalled ? named + running : named }
+    ///
+    /// - Parameter stall: a read that the replica has named for so many nanoseconds has stalled it.
+    package func fatal(isBroken: Bool, stall: UInt64) -> [FatalRead] {
+        named + running.filter { isBroken && !hasSaidGoodbye || statusAt - $0.since >= stall }.map(\.read)
+    }
 }

@@ -201,7 +201,9 @@ final class Connector {
         case .members(let members): route.learn(members)
         case .schemas(let found) where settings.asksForSchema: toldSchema = found.last
         case .schemas(let found): try schemas?.take(found)
-        case .goodbye(let error): throw error
+        case .goodbye(let error):
+            link.suspects.noteGoodbye()
+            throw error
         case .fatalRead(let read): link.suspects.note(read)
         case .subscriptionEnded(let id, let error) where error.code == .trimmed:
             guard conversation.goesOn(subscription: id, after: error, of: link.endpoint, replicas: route.replicaCount)
@@ -265,10 +267,12 @@ final class Connector {
     }
 
     private func leave(_ error: TriremeError) {
-        if link?.health == .stuck { conversation.noteStuckReplica() }
-        let fatal = link.map { $0.suspects.fatal(hasDiedOrStalled: $0.isBroken || $0.health == .stuck) } ?? []
-        if link?.health == .ready, link?.isBroken == true, fatal.isEmpty { conversation.noteLostReplica() }
-        disconnect(fatal: fatal)
+        if let link, link.health == .stuck || link.suspects.hasLongRead && !link.isBroken {
+            conversation.noteStuckReplica()
+        }
+        if link?.health == .ready, link?.isBroken == true { conversation.noteLostReplica() }
+        // Statuses come three times in a silence timeout, and the client stays at a stuck replica for one such timeout.
+        disconnect(fatal: link.map { $0.suspects.fatal(isBroken: $0.isBroken, stall: silence / 2) } ?? [])
         var failure = error
         do {
             if let addresses = try settings.directions?().get() {

@@ -88,7 +88,7 @@ final class Link {
     /// A stuck replica that gets from one long read to the next is not left yet. It may still come to one that hangs, and has to name that.
     func noteStatus(_ health: ReplicaHealth, hasReadsInFlight: Bool) {
         self.health = health
-        if suspects.noteStatus(), health == .stuck, hasReadsInFlight { spans.unready = 0 }
+        if suspects.noteStatus(now: monotonicNanoseconds()), health == .stuck, hasReadsInFlight { spans.unready = 0 }
     }
 
     /// Adds time, and throws if the client should try another replica.
