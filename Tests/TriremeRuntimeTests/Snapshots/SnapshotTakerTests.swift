@@ -48,12 +48,12 @@ import TriremeStorage
         }
         func isDue(logRunsShort: Bool = false, isServing: Bool = false) -> Bool {
             taker.isDue(
-                SnapshotTaker.Demand(logRunsShort: logRunsShort, coversDamage: false, isServingFormer: isServing),
+                SnapshotTrigger.Demand(logRunsShort: logRunsShort, coversDamage: false, isServingFormer: isServing),
                 core: s.core, store: s.batches.store, log: s.log)
         }
         /// Begins a snapshot if one is wanted and possible, and returns whether it did.
         func begin() -> Bool {
-            let demand = SnapshotTaker.Demand(logRunsShort: false, coversDamage: false, isServingFormer: false)
+            let demand = SnapshotTrigger.Demand(logRunsShort: false, coversDamage: false, isServingFormer: false)
             _ = taker.review(demand, now: s.now, core: s.core, store: s.batches.store, log: s.log)
             return taker.isWanted && taker.isPossible(now: s.now, log: s.log, tally: &s.tally)
                 && taker.begin(

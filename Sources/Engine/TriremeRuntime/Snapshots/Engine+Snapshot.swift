@@ -24,8 +24,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     var logRunsShort: Bool {
         log.freeBytes < settings.snapshotBytes / 8 || !log.canAppend(batches.largestBatchBytes)
     }
-    var snapshotDemand: SnapshotTaker.Demand {
-        SnapshotTaker.Demand(
+    var snapshotDemand: SnapshotTrigger.Demand {
+        SnapshotTrigger.Demand(
             logRunsShort: logRunsShort, coversDamage: damage.wantsSnapshot,
             isServingFormer: transfer.server.isServingFormer(now: now, log: log))
     }

@@ -1,4 +1,4 @@
-// This replica's own snapshots (PROTOCOL §8): when one is due, and writing it in pieces beside the log while execution goes on.
+// This replica's own snapshots (PROTOCOL §8): it writes them in pieces beside the log, while execution goes on.
 import TriremeCore
 import TriremeStorage
 import TriremeTransport
@@ -16,16 +16,11 @@ package struct SnapshotTaker {
     private var large: LargeState
 
     // Why one is wanted.
+    private var trigger: SnapshotTrigger
     /// Execution stops at the end of the slot for it.
     package private(set) var isWanted = false
     /// Another replica, or a backup, needs it. Without a disk none is written for any other reason.
     private var isForOthers = false
-    /// The disk has lost something of the one that the superblock names.
-    private var isDamaged = false
-    /// Something was lost that a new one makes dispensable.
-    private var isWantedByDamage = false
-    /// Somebody wants the state of this slot, or a later one, on the disk; and the number of that request.
-    private var asked: (slot: UInt64, request: UInt64) = (0, 0)
 
     // The one that is being written.
     package private(set) var inFlight: (slot: UInt64, cut: Cut)?
@@ -44,15 +39,8 @@ package struct SnapshotTaker {
     private var takenBefore: UInt64 = 0
 
     // What went wrong.
-    /// Bytes for which the disk had no room, without the feeds' entries, and when to look again.
-    private var refused: (bytes: UInt64, until: UInt64)?
-    /// The disk has refused a part of one with entries, so the next has none.
-    private var hasRefusedEntries = false
-    /// Whether the next one leaves the entries out, and whether the last one did.
-    private var omitsEntries = false
-    private var hasOmittedEntries = false
-    /// From a refusal until a snapshot is durable.
-    package private(set) var isDiskFull = false
+    private var space: SnapshotSpace
+    package var isDiskFull: Bool { space.isDiskFull }
     private(set) var failures = SnapshotFailures()
 
     // In memory.
@@ -65,84 +53,58 @@ package struct SnapshotTaker {
         self.settings = settings
         self.application = application
         (pace, large) = (LogPace(settings), LargeState(settings))
+        (trigger, space) = (SnapshotTrigger(settings), SnapshotSpace(application))
     }
 
     // MARK: Requests
 
-    /// A snapshot of the state after this slot is wanted, as for a backup. Requests come one after the other, so that none waits for later ones.
+    /// A snapshot of the state after this slot is wanted, as for a backup.
     package mutating func ask(request: UInt64, slot: UInt64, core: borrowing ReplicaCore) {
         failures.note(request: request)
-        if request != asked.request, !isAskedFor(core) { asked = (slot, request) }
+        trigger.ask(request: request, slot: slot, core: core)
     }
-    private func isAskedFor(_ core: borrowing ReplicaCore) -> Bool { asked.slot > core.snapshot.slot || isDamaged }
     mutating func wantForOthers() { (isWanted, isForOthers) = (true, true) }
     mutating func keepInMemory(now: UInt64) { keptUntil = now + Self.retryNanoseconds }
-    mutating func wantForDamage() { isWantedByDamage = true }
+    mutating func wantForDamage() { trigger.wantForDamage() }
     /// Returns whether that is news. A new one takes its place as soon as there can be one, also of the same slot.
-    package mutating func noteDamaged() -> Bool { !exchange(&isDamaged, with: true) }
+    package mutating func noteDamaged() -> Bool { trigger.noteDamaged() }
     /// Whether a snapshot is coming that leaves less of a damaged segment to carry forward.
     func precedesCarrying(_ core: borrowing ReplicaCore) -> Bool {
-        inFlight != nil || isWantedByDamage && core.snapshot.slot != core.executor.slot
+        inFlight != nil || trigger.isWantedByDamage && core.snapshot.slot != core.executor.slot
     }
 
     func fill(_ report: inout ReplicaReport, core: borrowing ReplicaCore) {
-        if !isAskedFor(core) {
+        let asked = trigger.asked
+        if !trigger.isAskedFor(core) {
             report.snapshotRequest = asked.request
             report.begunSnapshot = .init(request: asked.request, slot: core.snapshot.slot)
         } else if let slot = inFlight?.slot, slot >= asked.slot {
             report.begunSnapshot = .init(request: asked.request, slot: slot)
         }
         report.snapshotFailures = failures.report
-        report.isSnapshotRefused = refused != nil
+        report.isSnapshotRefused = space.isRefused
     }
 
     // MARK: When
 
-    /// What the engine's other parts say about the next snapshot.
-    package struct Demand {
-        /// Soon nothing could be appended any more.
-        var logRunsShort: Bool
-        /// An executed batch is lost from the log.
-        var coversDamage: Bool
-        /// Somebody fetches the former snapshot, whose place the next one takes.
-        var isServingFormer: Bool
-
-        package init(logRunsShort: Bool, coversDamage: Bool, isServingFormer: Bool) {
-            self.logRunsShort = logRunsShort
-            self.coversDamage = coversDamage
-            self.isServingFormer = isServingFormer
-        }
-    }
-
-    /// The log has grown enough or runs short, or an index would forget what is still needed.
-    ///
-    /// - Parameter waits: whether it counts only what cannot wait for another member's snapshot.
     package func isDue<Device: StorageDevice & ~Copyable>(
-        _ demand: Demand, core: borrowing ReplicaCore, store: borrowing BatchStore, log: borrowing Log<Device>,
+        _ demand: SnapshotTrigger.Demand, core: borrowing ReplicaCore, store: borrowing BatchStore,
+        log: borrowing Log<Device>,
         waits: Bool = false
     ) -> Bool {
-        if demand.logRunsShort || demand.coversDamage || isDamaged || isWantedByDamage { return true }
-        // While somebody fetches the former, the next one waits as long as it may.
-        let isServing = demand.isServingFormer
-        let eighths: UInt64 = isServing || waits ? 6 : 4
-        if asked.slot > core.snapshot.slot, !isServing { return true }
-        // This load would fill the log before the next one is durable, if that were not begun now.
-        if log.device.isDurable, log.freeBytes < bytesDuringNext(log) / (isServing ? 2 : 1) { return true }
-        return log.endOffset - takenAt >= settings.snapshotBytes + (waits ? settings.snapshotBytes / 2 : 0)
-            && !isServing
-            || core.learner.commitIndex - core.snapshot.slot >= core.learner.history.limit / 8 * eighths
-            || store.mostGenerations(above: core.snapshot.cut) > Limits.generationsBeforeSnapshot
-            || store.mostUncovered(by: core.snapshot.cut) >= store.capacity / 8 * eighths
+        trigger.isDue(
+            demand, core: core, store: store, log: log, takenAt: takenAt,
+            bytesDuringNext: log.device.isDurable ? bytesDuringNext(log) : 0, waits: waits)
     }
 
     /// Decides whether one is wanted. Execution waits for that one, so there must be something new to take, or something to replace.
     ///
     /// - Returns: false where there is neither.
     package mutating func review<Device: StorageDevice & ~Copyable>(
-        _ demand: Demand, now: UInt64, core: borrowing ReplicaCore, store: borrowing BatchStore,
+        _ demand: SnapshotTrigger.Demand, now: UInt64, core: borrowing ReplicaCore, store: borrowing BatchStore,
         log: borrowing Log<Device>
     ) -> Bool {
-        guard core.executor.slot > core.snapshot.slot || isDamaged else { return false }
+        guard core.executor.slot > core.snapshot.slot || trigger.isDamaged else { return false }
         isWanted = isDue(demand, core: core, store: store, log: log)
         if isWanted, log.device.isDurable, !settings.core.isWitness, expectedBytes(log) >= LargeState.turnBytes,
             !isDue(demand, core: core, store: store, log: log, waits: true)
@@ -185,7 +147,7 @@ package struct SnapshotTaker {
     /// A witness takes no snapshot ◆. Returns the slot above which another member's would serve for the one that is wanted, if any is.
     mutating func leaveToOthers(core: borrowing ReplicaCore) -> UInt64? {
         guard exchange(&isWanted, with: false) else { return nil }
-        return core.snapshot.slot - min(core.snapshot.slot, isDamaged ? 1 : 0)
+        return core.snapshot.slot - min(core.snapshot.slot, trigger.isDamaged ? 1 : 0)
     }
 
     /// Whether the one that is wanted can be written. If not, execution goes on, and the log keeps what it has.
@@ -194,26 +156,12 @@ package struct SnapshotTaker {
     ) -> Bool {
         if !failures.mayTry(now: now), log.device.isDurable || isForOthers {
             (isWanted, isForOthers) = (false, false)
-        } else if log.device.isDurable, !hasRoomOnDisk(now: now, log: log, tally: &tally) {
+        } else if log.device.isDurable,
+            !space.hasRoom(formerStateBytes: stateBytes(log), now: now, log: log, tally: &tally)
+        {
             isWanted = false
         }
         return isWanted
-    }
-    /// For the least that the snapshot is expected to need. The feeds' entries give way, so that no hold stops the cluster.
-    private mutating func hasRoomOnDisk<Device: StorageDevice & ~Copyable>(
-        now: UInt64, log: borrowing Log<Device>, tally: inout Tally
-    ) -> Bool {
-        guard now >= refused?.until ?? 0 else { return false }
-        let bytes = max(refused?.bytes ?? 0, SnapshotEstimate.leastLength(former: stateBytes(log)))
-        guard let refusal = log.snapshotRefusal(lengthBytes: bytes) else {
-            refused = nil
-            let entries = application.snapshotEntryBytes.next
-            omitsEntries =
-                entries > 0 && (hasRefusedEntries || log.snapshotRefusal(lengthBytes: bytes + entries) != nil)
-            return true
-        }
-        refuse(bytes, refusal, now: now, tally: &tally)
-        return false
     }
     /// The last snapshot's length without the feeds' entries.
     private func stateBytes<Device: StorageDevice & ~Copyable>(_ log: borrowing Log<Device>) -> UInt64 {
@@ -222,13 +170,7 @@ package struct SnapshotTaker {
     }
     /// The disk has no room for so many bytes, of an own snapshot or of a fetched one. The operator is told once.
     package mutating func refuse(_ bytes: UInt64, _ refusal: StorageError, now: UInt64, tally: inout Tally) {
-        let entries = inFlight == nil ? 0 : entryBytes
-        if entries > 0 { hasRefusedEntries = true }
-        // The caller has added an eighth.
-        refused = (bytes - min(bytes, entries + entries / 8), now + Self.retryNanoseconds)
-        application.feedKeeper?.giveWay(bytes: max(bytes / 8, 4 << 20))
-        if !isDiskFull { tally.note(refusal.message) }
-        isDiskFull = true
+        space.refuse(bytes, entries: inFlight == nil ? 0 : entryBytes, refusal, now: now, tally: &tally)
     }
 
     // MARK: Writing
@@ -254,7 +196,7 @@ package struct SnapshotTaker {
         if members == nil, let former = log.currentSnapshot?.members, former.membership.epoch == cut.epoch {
             members = former
         }
-        settleEntries(tally: &tally)
+        entryBytes = space.settleEntries(tally: &tally)
         do {
             try application.beginSnapshot()
         } catch {
@@ -269,15 +211,6 @@ package struct SnapshotTaker {
         schedule = SnapshotSchedule(
             now: now, room: roomLeft(core, store, log), formerBytes: stateBytes(log) + entryBytes)
         return true
-    }
-    private mutating func settleEntries(tally: inout Tally) {
-        let bytes = application.snapshotEntryBytes.next
-        entryBytes = omitsEntries ? 0 : bytes
-        if omitsEntries { application.omitEntriesFromSnapshot() }
-        guard !exchange(&hasOmittedEntries, with: omitsEntries), omitsEntries else { return }
-        tally.note(
-            "the disk has no room for the \(bytes) bytes of kept events and commands, so snapshots leave them out, and after a restore "
-                + "their consumers get the error trimmed: free disk space, or advance or release the holds")
     }
 
     /// Execution has to wait until the snapshot has taken what was set aside for it.
@@ -366,16 +299,19 @@ package struct SnapshotTaker {
 
     /// The superblock names a snapshot of this slot. Returns its cut where it is the one in flight.
     package mutating func becameDurable(slot: UInt64) -> Cut? {
-        (isDiskFull, refused, hasRefusedEntries) = (false, nil, false)
+        space.noteDurable()
         guard let (taken, cut) = inFlight, taken == slot else { return nil }
         inFlight = nil
         application.snapshotBecameDurable()
-        (isDamaged, isWantedByDamage) = (false, false)
+        trigger.forgetDamage()
         return cut
     }
     /// The start has found a snapshot, or another member's was installed. The log has grown from `offset` since.
     mutating func adopt(at offset: UInt64) { takenAt = offset }
-    mutating func forgetWishes() { (isWanted, isDamaged, isWantedByDamage) = (false, false, false) }
+    mutating func forgetWishes() {
+        isWanted = false
+        trigger.forgetDamage()
+    }
 
     /// Gives up the one in flight. It named nothing yet, so the state of a moment ago is not missed; a later one follows.
     mutating func giveUp() {
@@ -387,7 +323,7 @@ package struct SnapshotTaker {
     private mutating func fail<Device: StorageDevice & ~Copyable>(
         _ error: any Error, now: UInt64, core: inout ReplicaCore, log: inout Log<Device>, tally: inout Tally
     ) {
-        if isAskedFor(core) { asked = (0, failures.failRequests()) }
+        if trigger.isAskedFor(core) { trigger.giveUpRequests(through: failures.failRequests()) }
         if let warning = failures.fail(error, slot: inFlight?.slot ?? 0, now: now) { tally.note(warning) }
         hasAbandonedBlocks = true
         core.note(.limitsRelease(false))
