@@ -44,33 +44,47 @@ let lz4 = Target.Dependency.target(name: "CLZ4", condition: .when(traits: ["Comp
 
 // MARK: The layers, which docs/internals/architecture.md draws
 
-/// What a service imports.
-let api = layer(
-    "Sources/API",
-    module(
-        "Trireme", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeReports",
-        "TriremeRequests", "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
-        "TriremeTyped", "TriremeWire", encryption, logging),
+/// The protocol. It decides, and does no I/O.
+let core = layer("Sources/Core", module("TriremeCore"))
+
+/// What the engine, the API and the clients all speak. Nothing here needs a replica or the shim.
+let base = layer(
+    "Sources/Base",
     module("TriremeConfiguration", "TriremeCore"),
     module("TriremeStateMachine"),
     module("TriremeWire", "TriremeStateMachine"),
-    module("TriremeTyped", "TriremeConfiguration", "TriremeStateMachine", "TriremeWire"),
-    module("TriremeRequests", "TriremeConfiguration", "TriremeStateMachine", "TriremeTyped", "TriremeWire"))
+    module("TriremeRequests", "TriremeConfiguration", "TriremeStateMachine", "TriremeWire"),
+    module("TriremeTransactions", "TriremeConfiguration", "TriremeRequests", "TriremeStateMachine", "TriremeWire"),
+    module("TriremeSchema", "TriremeConfiguration", "TriremeTransactions", "TriremeWire"),
+    module("TriremeText", "TriremeConfiguration"))
 
-/// One replica: the protocol, its disk and network, and its threads.
+/// One replica: the protocol's disk and network, and its threads.
 let engine = layer(
     "Sources/Engine",
-    module("TriremeCore"),
     module("TriremeStorage", "CTrireme", "TriremeCore"),
     module("TriremeTransport", "CTrireme", "TriremeCore"),
     module(
         "TriremeRuntime", "CTrireme", "TriremeCore", "TriremeStateMachine", "TriremeStorage", "TriremeTransport", lz4),
     module(
-        "TriremeExecution", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRuntime", "TriremeStateMachine",
-        "TriremeStorage", "TriremeTyped", "TriremeWire"),
+        "TriremeExecution", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRuntime", "TriremeSchema",
+        "TriremeStateMachine",
+        "TriremeStorage", "TriremeTransactions", "TriremeWire"),
     module("TriremeReports", "CTrireme", "TriremeCore", "TriremeRuntime", "TriremeStorage", "TriremeTransport"),
     .target(name: "CTrireme"),
     .systemLibrary(name: "CLZ4"))
+
+/// What a service imports, and what an operator's commands need of it.
+let api = layer(
+    "Sources/API",
+    module(
+        "Trireme", "CTrireme", "TriremeConfiguration", "TriremeControl", "TriremeCore", "TriremeExecution",
+        "TriremeReports",
+        "TriremeRequests", "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
+        "TriremeTyped", "TriremeWire", encryption, logging),
+    module(
+        "TriremeTyped", "TriremeConfiguration", "TriremeRequests", "TriremeSchema", "TriremeStateMachine",
+        "TriremeTransactions", "TriremeWire"),
+    module("TriremeControl", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRuntime", logging))
 
 /// Clients on other hosts, and the listener that serves them.
 let remote = layer(
@@ -91,7 +105,8 @@ let sharding = layer(
     "Sources/Sharding",
     module(
         "TriremeShards", "CTrireme", "CTriremeSockets", "Trireme", "TriremeClient", "TriremeClientProtocol",
-        "TriremeExecution", "TriremeRuntime", "TriremeServer", "TriremeWire", encryption, logging))
+        "TriremeControl", "TriremeExecution", "TriremeRuntime", "TriremeServer", "TriremeStorage", "TriremeWire",
+        encryption, logging))
 
 /// Keys, TLS and users. Only the trait Encryption builds them.
 let security = layer(
@@ -105,8 +120,9 @@ let security = layer(
 let monitor = layer(
     "Sources/Monitor",
     module(
-        "TriremeAdmin", "CTrireme", "Trireme", "TriremeAdminTraitCheck", "TriremeCore", "TriremeReports",
-        "TriremeRuntime", "TriremeTerminal", access, nioSSL, nio("NIOCore"), nio("NIOHTTP1"), nio("NIOPosix"),
+        "TriremeAdmin", "CTrireme", "Trireme", "TriremeAdminTraitCheck", "TriremeControl", "TriremeCore",
+        "TriremeReports",
+        "TriremeRuntime", "TriremeText", access, nioSSL, nio("NIOCore"), nio("NIOHTTP1"), nio("NIOPosix"),
         nio("NIOTLS"),
         resources: ["page.html", "page.css", "page.js", "common.js", "host.html", "host.js"].map {
             .embedInCode("Page/" + $0)
@@ -152,11 +168,12 @@ let programs = layer(
     module(
         "TriremeCommands", "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeCLISupport", "TriremeClient",
         "TriremeClientProtocol",
-        "TriremeCore", "TriremeEncryption", "TriremeExecution", "TriremeKeyValue", "TriremeRESP", "TriremeReports",
+        "TriremeControl", "TriremeCore", "TriremeEncryption", "TriremeExecution", "TriremeKeyValue", "TriremeRESP",
+        "TriremeReports",
         "TriremeRuntime",
         "TriremeServer", "TriremeShards", "TriremeStorage", "TriremeTerminal", "TriremeTuning", arguments, logging),
     module("TriremeCLISupport", "TriremeConfiguration", "TriremeRuntime", "TriremeTerminal", arguments),
-    module("TriremeTerminal", "CTrireme", "TriremeConfiguration"),
+    module("TriremeTerminal", "CTrireme", "TriremeConfiguration", "TriremeText"),
     module("TriremeTuning"),
     executable("TriremeBenchCLI", "TriremeBenchCommand", "TriremeConfiguration", arguments),
     module(
@@ -203,7 +220,7 @@ let tests = layer(
     suite("TriremeShardsTests", "TriremeShards"),
     suite("TriremeClientTests", "TriremeClient", "TriremeClientProtocol"),
     suite("TriremeStorageTests", "CTrireme", "ScriptedStorage", "TriremeCore", "TriremeStorage"),
-    suite("TriremeTransportTests", "CAllocations", "CTrireme", "TriremeCore", "TriremeEncryption", "TriremeTransport"),
+    suite("TriremeTransportTests", "CAllocations", "CTrireme", "TriremeCore", "TriremeTransport", encryption),
     suite(
         "TriremeEncryptionTests", "CAllocations", "CTrireme", "Trireme", "TriremeBench", "TriremeBenchSuite",
         "TriremeConfiguration",
@@ -226,7 +243,8 @@ let tests = layer(
         nio("NIOPosix")),
     suite(
         "TriremeCLITests", "Trireme", "TriremeAdmin", "TriremeCLI", "TriremeCLISupport", "TriremeCommands",
-        "TriremeCore", "TriremeKeyValue", "TriremeReports", "TriremeRuntime", "TriremeStorage", "TriremeTerminal",
+        "TriremeCore", "TriremeKeyValue", "TriremeReports", "TriremeRuntime", "TriremeShards", "TriremeStorage",
+        "TriremeTerminal",
         "TriremeTuning"),
     suite(
         "TriremeBenchTests", "CAllocations", "Trireme", "TriremeBench", "TriremeBenchSuite", "TriremeCLISupport",
@@ -283,12 +301,13 @@ let package = Package(
     ],
     targets: Array(
         [
-            api, engine, remote, sharding, security, monitor, keyValue, bindings, testKit, programs, tools, examples,
+            core, base, engine, api, remote, sharding, security, monitor, keyValue, bindings, testKit, programs, tools,
+            examples,
             tests,
         ].joined())
 )
 
-// `make quick`. SwiftPM links all test targets into one bundle, so the only way to build fewer is to declare fewer.
+// `make quick` and the engine's stages. SwiftPM links all test targets into one bundle, so the only way to build fewer is to declare fewer.
 if let wanted = Context.environment["TRIREME_TEST_TARGETS"]?.split(whereSeparator: \.isWhitespace), !wanted.isEmpty {
     package.targets.removeAll { $0.isTest && !wanted.contains($0.name[...]) }
 }

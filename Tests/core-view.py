@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-CORE = ROOT / "Sources/Engine/TriremeCore"
+CORE = ROOT / "Sources/Core/TriremeCore"
 VIEW = CORE / "CoreView.swift"
 MEMBER = re.compile(r"    (?:@\S+ )*((?:public|package) .*?)\b(?:var|let|func) (\w+)")
 # `settings.core` and `options.engine.core` are the configuration.

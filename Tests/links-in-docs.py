@@ -19,7 +19,7 @@ from typing import Iterator
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PROTOCOL = "docs/internals/protocol.md"
 ERRORS = "docs/reference/errors.md"
-ERROR_CODES = "Sources/API/TriremeConfiguration/TriremeError.swift"
+ERROR_CODES = "Sources/Base/TriremeConfiguration/TriremeError.swift"
 # A longer page usually has a second topic. The slack lets a full page take a correction without being split.
 PAGE_LIMIT_WORDS = 1_500
 SLACK_WORDS = 100

@@ -51,7 +51,7 @@ refresh_loader() { [ -n "$DESTDIR" ] || [[ ! ${PREFIX%/} =~ ^/usr(/local)?$ ]] |
 
 install_library() {
     local version file source
-    version=$(sed -n 's/.*static let text = "\(.*\)"/\1/p' "$TUNING/../Sources/API/TriremeConfiguration/TriremeVersion.swift")
+    version=$(sed -n 's/.*static let text = "\(.*\)"/\1/p' "$TUNING/../Sources/Base/TriremeConfiguration/TriremeVersion.swift")
     install -D -m 644 "$1" "$TO/lib/$SONAME"
     ln -sfn $SONAME "$TO/lib/libtrireme.so"
     while read -r file source; do install -D -m 644 "$source" "$TO/$file"; done < <(development)

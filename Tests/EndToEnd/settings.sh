@@ -66,6 +66,6 @@ refused "durability memory over a log" "memory"
 start 1 back
 eventually 30 takes_writes 1 || die "it does not start any more with its own settings"
 eventually 60 stay_equal || die "the states differ after the refused starts"
-NEWEST=$(awk '/newestLevel: UInt8 =/ { print $NF }' "$ROOT/Sources/Engine/TriremeCore/Versions.swift")
+NEWEST=$(awk '/newestLevel: UInt8 =/ { print $NF }' "$ROOT/Sources/Core/TriremeCore/Versions.swift")
 [ "$(status_row level | xargs)" = "$NEWEST $NEWEST $NEWEST" ] || die "the level has not risen, though no file holds it back any more"
 say "refused with a reason, the data untouched: clusterID, log.segmentMebibytes, quorums, members, durability"

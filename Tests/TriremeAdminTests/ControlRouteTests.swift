@@ -5,6 +5,7 @@ import Synchronization
 import Testing
 import Trireme
 import TriremeAdmin
+import TriremeControl
 
 @Suite(.timeLimit(.minutes(5))) struct ControlRouteTests {
     private final class Echo: Control {

@@ -136,7 +136,7 @@ import TriremeTerminal
         #expect(abs((found[1]["p50"] ?? 0) - 10_000) < 100)
         #expect(abs((found[1]["p99"] ?? 0) - 25_000) < 250)
         #expect(replicas.map { $0["isSequencer"] as? Bool } == [false, true])
-        let cells = result.lines.prefix(3).map { $0.split(separator: " ").map(String.init) }
+        let cells = result.lines().prefix(3).map { $0.split(separator: " ").map(String.init) }
         #expect(cells[0][2] == "p50" && cells[1][2] == "-")
         #expect(cells[2].first == "0*" && cells[2][3] == "ms" && abs((Double(cells[2][2]) ?? 0) - 10) < 0.1)
     }
@@ -204,8 +204,8 @@ import TriremeTerminal
         options.commandsPerSecond = 20_000
         var result = BenchResult(options: options)
         (result.seconds, result.commandsBehindAtFirst, result.commandsBehind) = (4, 2_000, 2_300)
-        #expect(!result.lines.contains { $0.hasPrefix("BEHIND") })
+        #expect(!result.lines().contains { $0.hasPrefix("BEHIND") })
         result.commandsBehind = 6_000
-        #expect(result.lines.contains { $0.hasPrefix("BEHIND") })
+        #expect(result.lines().contains { $0.hasPrefix("BEHIND") })
     }
 }

@@ -3,6 +3,7 @@ import Testing
 import Trireme
 import TriremeCLI
 import TriremeCommands
+import TriremeControl
 import TriremeCore
 import TriremeReports
 import TriremeRuntime

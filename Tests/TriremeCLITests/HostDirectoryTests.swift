@@ -2,6 +2,7 @@
 import Foundation
 import Testing
 import Trireme
+import TriremeShards
 import TriremeStorage
 
 @Suite struct HostDirectoryTests {

@@ -2,6 +2,7 @@
 import Testing
 import Trireme
 import TriremeAdmin
+import TriremeControl
 import TriremeCore
 import TriremeRuntime
 

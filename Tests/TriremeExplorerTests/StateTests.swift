@@ -65,7 +65,7 @@ import TriremeExplorer
                 if walked[type]?.contains(Substring(property)) != true { missing.append("\(type).\(property)") }
             }
         }
-        #expect(missing.isEmpty, "not part of a state: name them in the type's walk (Sources/Engine/TriremeCore/State)")
+        #expect(missing.isEmpty, "not part of a state: name them in the type's walk (Sources/Core/TriremeCore/State)")
         #expect(seen > 120, "the declarations were not found")
     }
 
@@ -82,7 +82,7 @@ import TriremeExplorer
 
     private var core: URL {
         URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-            .appending(path: "Sources/Engine/TriremeCore").resolvingSymlinksInPath()
+            .appending(path: "Sources/Core/TriremeCore").resolvingSymlinksInPath()
     }
     private func sources() throws -> [String] {
         let files = FileManager.default.enumerator(at: core, includingPropertiesForKeys: nil)!

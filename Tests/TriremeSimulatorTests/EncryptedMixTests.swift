@@ -1,16 +1,18 @@
 // Whole replicas behind the real encryption, while an intruder replays, changes and forges their datagrams.
-import Testing
-import TriremeSimulator
+#if Encryption
+    import Testing
+    import TriremeSimulator
 
-@Suite struct EncryptedMixTests {
-    @Test func onlyFreshDatagramsOfMembersAreAcceptedThroughEveryFault() {
-        var situations = Situations()
-        for seed in 1...12 as ClosedRange<UInt64> {
-            let result = World(Mix.encrypted.scenario(seed: seed), factory: EngineParticipant.maker()).run()
-            #expect(result.violation == nil)
-            situations.add(result.situations)
+    @Suite struct EncryptedMixTests {
+        @Test func onlyFreshDatagramsOfMembersAreAcceptedThroughEveryFault() {
+            var situations = Situations()
+            for seed in 1...12 as ClosedRange<UInt64> {
+                let result = World(Mix.encrypted.scenario(seed: seed), factory: EngineParticipant.maker()).run()
+                #expect(result.violation == nil)
+                situations.add(result.situations)
+            }
+            for (name, count) in Situations.ofEncryption { #expect(situations[keyPath: count] > 0, "\(name)") }
+            #expect(situations.acknowledged > 0 && situations.replayedFormer > 0)
         }
-        for (name, count) in Situations.ofEncryption { #expect(situations[keyPath: count] > 0, "\(name)") }
-        #expect(situations.acknowledged > 0 && situations.replayedFormer > 0)
     }
-}
+#endif

@@ -24,17 +24,21 @@ import Testing
         ("docs/coding/raw-layer.md", "RawLayerExamples ReadingExamples SessionExamples"),
         ("docs/coding/reads.md", "ReadingExamples"), ("docs/coding/sessions.md", "SessionExamples"),
         ("docs/coding/events.md", "Feeds/FeedExamples"),
-        (
-            "docs/coding/sharding.md",
-            "Shards/ShardExamples Shards/DirectoryExamples Remote/RemoteExamples Transactions/TransactionExamples Moves/MoveExamples"
-        ),
+        ("docs/coding/sharding.md", "Shards/ShardExamples Shards/DirectoryExamples Remote/RemoteExamples"),
+        ("docs/coding/sites.md", "Shards/ShardExamples"),
+        ("docs/coding/transactions.md", "Transactions/TransactionExamples"),
+        ("docs/coding/moves.md", "Moves/MoveExamples"),
+        ("docs/coding/partitions.md", "EmbeddingExamples"),
+        ("docs/coding/remote-clients.md", "Remote/RemoteExamples"),
+        ("docs/coding/payment.md", "WalkthroughExamples"),
+        ("docs/coding/three-releases.md", "WalkthroughExamples Schema/ChangeExamples"),
     ])
     func everyBlockIsCompiled(page: String, files: String) throws {
         var source: [String] = []
         for file in files.split(separator: " ") {
             source += try Self.text("Tests/TriremeTests/\(file).swift").components(separatedBy: "\n")
         }
-        let compiled = [0, 4, 8].map { indentation in
+        let compiled = [0, 4, 8, 12].map { indentation in
             source.map {
                 $0.hasPrefix(String(repeating: " ", count: indentation)) ? String($0.dropFirst(indentation)) : $0
             }

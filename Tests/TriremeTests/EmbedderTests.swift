@@ -128,7 +128,9 @@ private final class Counter: PartitionedStateMachine {
     @Test func noMessageOfTheLibraryKeepsAFlagOrACommand() throws {
         let sources = URL(fileURLWithPath: #filePath + "/../../../Sources").standardized.path
         var checked = 0
-        for module in ["API/Trireme"] + ["Core", "Runtime", "Storage", "Transport"].map({ "Engine/Trireme" + $0 }) {
+        for module in ["API/Trireme", "API/TriremeControl", "Core/TriremeCore", "Sharding/TriremeShards/Disks"]
+            + ["Runtime", "Storage", "Transport"].map({ "Engine/Trireme" + $0 })
+        {
             for file in try FileManager.default.subpathsOfDirectory(atPath: "\(sources)/\(module)")
             where file.hasSuffix(".swift") && !["Host/Wording.swift", "Host/CrashReport.swift"].contains(file) {
                 // These answer the `trireme` command, also in an embedder's process.

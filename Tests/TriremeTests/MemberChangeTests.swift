@@ -1,6 +1,7 @@
 // Changes of members are checked, can be repeated, and end for certain.
 import Testing
 import Trireme
+import TriremeControl
 import TriremeCore
 import TriremeRuntime
 

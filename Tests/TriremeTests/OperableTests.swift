@@ -2,6 +2,7 @@
 import Foundation
 import Testing
 import Trireme
+import TriremeControl
 
 @Suite(.serialized, .timeLimit(.minutes(5))) struct OperableTests {
     private func started(isOperable: Bool = true) async throws -> (cluster: TestCluster, directory: String) {

@@ -1,6 +1,7 @@
 // Changes of members, roles and quorums are checked first, and the configuration in force describes their result.
 import Testing
 import Trireme
+import TriremeControl
 import TriremeCore
 import TriremeReports
 import TriremeRuntime

@@ -10,7 +10,9 @@ import TriremeTransport
     {
         let nodes = try Loopback.nodes(3) { options, me in
             (options.paces, options.mtuBytes, options.segmentationOffload) = (true, 1_500, offloads)
-            options.keys = encrypts ? keyRing([secret(1)]) : nil
+            #if Encryption
+                options.keys = encrypts ? keyRing([secret(1)]) : nil
+            #endif
             options.joinedLanes = me == 2 ? 0 : .max
         }
         // The members that have yet to learn the cluster version send receipts too.

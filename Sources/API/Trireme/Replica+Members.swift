@@ -1,4 +1,5 @@
 // Changing who the members are, while the cluster works (PROTOCOL §10, members).
+import TriremeControl
 import TriremeCore
 import TriremeRuntime
 

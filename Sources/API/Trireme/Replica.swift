@@ -1,6 +1,7 @@
 // What a service embeds: one replica of its state machine.
 import CTrireme
 import Logging
+import TriremeControl
 import TriremeExecution
 import TriremeRuntime
 

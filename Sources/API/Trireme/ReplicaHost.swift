@@ -2,6 +2,7 @@
 import CTrireme
 import Logging
 import Synchronization
+import TriremeControl
 import TriremeCore
 import TriremeExecution
 import TriremeReports

@@ -1,6 +1,6 @@
 // From what a shard's state tells of its locks to the replica's counters.
 import TriremeRuntime
-import TriremeTyped
+import TriremeTransactions
 
 extension LockCounts {
     init(_ figures: LockFigures) {

@@ -40,16 +40,16 @@ package final class StateMachineHost: Application {
     @exclusivity(unchecked) private var replies: ReplyWriter
     private let rules: ReplyRules
     /// Of the calls that this thread makes itself.
-    let record: CallRecord
+    private let record: CallRecord
     @exclusivity(unchecked) private var trimAt: UInt64 = 0
     private static let trimNanoseconds: UInt64 = 1_000_000_000
     /// Of the state machine, in force for what is executed next.
     var version: Int { schemas.version }
-    let schemas: SchemaWarden
+    private let schemas: SchemaWarden
     package var schemaKeeper: (any SchemaKeeper)? { schemas }
     /// Whether the cluster version has sessions and timers.
     @exclusivity(unchecked) private(set) var hasEnvelopes = false
-    let envelopes = Envelopes()
+    private let envelopes = Envelopes()
     /// Whether the cluster version has holds, and journals in snapshots.
     @exclusivity(unchecked) private(set) var hasHolds = false
     let feeds: Feeds
@@ -67,25 +67,8 @@ package final class StateMachineHost: Application {
     @exclusivity(unchecked) private var readJobs = 0
     @exclusivity(unchecked) private var answers: (any AnswerSink)?
     let digests: StateDigests
-    @exclusivity(unchecked) var digestNumber: UInt64 = 0
-    /// Digests that the workers are done with, oldest first; and what the last one took.
-    @exclusivity(unchecked) var begunDigests: [(number: UInt64, events: UInt64, digest: TimedDigest)] = []
-    @exclusivity(unchecked) private var digestNanoseconds: UInt64 = 0
-    /// Waking a thread takes longer than such a digest.
-    private static let quickDigestNanoseconds: UInt64 = 20_000
-
-    // Snapshots (StateMachineHost+Snapshots.swift).
-    let snapshots: [PartitionSnapshot]
-    /// Whose pieces are being taken.
-    @exclusivity(unchecked) var turn = 0
-    /// Steps of a snapshot that the crew was given and has not done.
-    @exclusivity(unchecked) var snapshotSteps = 0
-    /// The number of the last digest before the snapshot that is being taken.
-    @exclusivity(unchecked) var snapshotDigest: UInt64?
-    @exclusivity(unchecked) var sorter = SnapshotSorter()
-    @exclusivity(unchecked) var section = EnvelopeSection()
-    @exclusivity(unchecked) var feedWriter = FeedSectionWriter()
-    @exclusivity(unchecked) var feedReader = FeedSectionReader()
+    @exclusivity(unchecked) var digestQueue: DigestQueue
+    let snapshot: SnapshotAssembler
 
     /// What was timed here, and what crews that are gone had told.
     @exclusivity(unchecked) private var timed = WorkerAccount()
@@ -105,11 +88,9 @@ package final class StateMachineHost: Application {
         replies = ReplyWriter(maximumBytes: rules.maximumBytes, budget: rules.budget)
         record = settings.calls.record(ofThread: 0)
         digests = StateDigests(state, usesThreads: settings.worksBeside)
-        snapshots = state.machines.enumerated().map { place, machine in
-            PartitionSnapshot(
-                machine, label: state.count == 1 ? nil : SnapshotLabel(partition: place, partitions: state.count),
-                usesThreads: settings.worksBeside)
-        }
+        digestQueue = DigestQueue(digests)
+        snapshot = SnapshotAssembler(
+            state, envelopes, feeds, schemas, digests, record, usesThreads: settings.worksBeside)
         schemas.drain = { [unowned self] in drain() }
         useThreads(choice.threads)
     }
@@ -264,11 +245,10 @@ package final class StateMachineHost: Application {
                 }
                 if case .tidy = job.work { return }
                 guard case .batch = job.work else {
-                    if case .beginSnapshot = job.work { batchesBeforeSnapshotFinished() }
                     if case .digest(let number) = job.work {
-                        begunDigests.append((number, feeds.eventSum, crew.digest))
+                        digestQueue.append(crew.digest, number: number, eventSum: feeds.eventSum)
                     } else {
-                        snapshotSteps -= 1
+                        snapshot.noteDone(job.work)
                     }
                     return
                 }
@@ -306,31 +286,24 @@ package final class StateMachineHost: Application {
     package var sessionDigest: UInt64 { envelopes.digest }
 
     package func beginDigest() -> TimedDigest? {
-        digestNumber += 1
-        if let crew, crew.threads > 0,
-            crew.taken < crew.given || !begunDigests.isEmpty || digestNanoseconds > Self.quickDigestNanoseconds
-        {
+        let number = digestQueue.takeNumber()
+        if let crew, crew.threads > 0, crew.taken < crew.given || !digestQueue.isNextQuick {
             while !crew.hasRoom { awaitWorkers() }
-            crew.give(ExecutionJob(work: .digest(number: digestNumber), call: MachineCall(.digest)))
+            crew.give(ExecutionJob(work: .digest(number: number), call: MachineCall(.digest)))
             return nil
         }
-        begunDigests.append(
-            (digestNumber, feeds.eventSum, record.during(.digest) { digests.begin(digestNumber, of: 0..<state.count) }))
-        return begunDigests.count == 1 ? takeDigest() : nil
+        let digest = record.during(.digest) { digests.begin(number, of: 0..<state.count) }
+        digestQueue.append(digest, number: number, eventSum: feeds.eventSum)
+        return digestQueue.count == 1 ? takeDigest() : nil
     }
     package func takeDigest() -> TimedDigest? {
         collect()
-        guard let (number, events, begun) = begunDigests.first, var digest = digests.finish(number, begun: begun) else {
-            return nil
-        }
-        begunDigests.removeFirst()
-        (digestNanoseconds, digest.events) = (digest.nanoseconds, events)
-        return digest
+        return digestQueue.take()
     }
     package var isDigesting: Bool { digests.isRunning() }
     package func restoredDigest() -> UInt64? {
         // No digest is asked for during a restore, so this one is the only one.
-        if begunDigests.isEmpty, let digest = beginDigest() { return digest.value }
+        if digestQueue.count == 0, let digest = beginDigest() { return digest.value }
         drain()
         return takeDigest()?.value
     }
@@ -345,7 +318,7 @@ package final class StateMachineHost: Application {
         if level >= Versions.feedFileLevel { feeds.useFiles() }
     }
     package var nextTimer: UInt64 {
-        hasEnvelopes && handedBatches == 0 && !section.isRestoring ? min(timerAt, envelopes.nextCheckAt) : .max
+        hasEnvelopes && handedBatches == 0 && !snapshot.isRestoring ? min(timerAt, envelopes.nextCheckAt) : .max
     }
 
     package func skipOwn(batches count: Int) {
@@ -368,7 +341,7 @@ package final class StateMachineHost: Application {
         crew.give(ExecutionJob(work: .tidy, call: MachineCall(.digest)))
     }
     package var nextTurnAt: UInt64 {
-        if snapshotDigest != nil, isSnapshotBeside {
+        if snapshot.isBeside {
             return trm_monotonic_nanoseconds() + SnapshotStream.pollNanoseconds
         }
         let tidyAt = underWay == 0 ? state.tidying?.nextTurnAt ?? .max : .max
@@ -453,7 +426,7 @@ package final class StateMachineHost: Application {
         }
         crew = nil
         guard state.router != nil || threads > 0 else { return }
-        let next = ExecutionCrew(state, snapshots: snapshots, digests: digests, threads: threads, settings)
+        let next = ExecutionCrew(state, snapshots: snapshot.partitions, digests: digests, threads: threads, settings)
         guard next.isComplete else {
             next.end()
             choice.giveUpThreads()

@@ -1,7 +1,8 @@
 // All that a replica's commands change: one state machine, or the partitions of one.
 import TriremeRuntime
+import TriremeSchema
 import TriremeStateMachine
-import TriremeTyped
+import TriremeTransactions
 
 /// The state of one replica. Owned by the threads that execute, one partition by one thread at a time.
 package struct StateMachines {

@@ -64,6 +64,10 @@ package struct BenchOptions: Sendable {
     package var limits = false
     /// Nothing is printed but what goes wrong.
     package var isQuiet = false
+    /// The report leaves out the table of stages.
+    package var isBrief: Bool = false
+    /// The replicas log only warnings.
+    package var hidesLog: Bool = false
     /// A closed loop, then open loops at fractions of what it reached.
     package var sweep = false
     package var jsonPath: String?

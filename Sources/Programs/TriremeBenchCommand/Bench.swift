@@ -1,5 +1,6 @@
 // `trireme bench`: options by the contract; what they mean is in TriremeBench.
 import ArgumentParser
+import Glibc
 import Trireme
 import TriremeBench
 import TriremeCLISupport
@@ -205,6 +206,8 @@ package struct Bench: ParsableCommand {
     var limits = false
     @Flag(help: "Then measure latency at rising parts of what the closed loop reached (open loop); --seconds for each.")
     var sweep = false
+    @Flag(help: "On a terminal, also show the replicas' log and where their time went. A pipe always gets both.")
+    var verbose: Bool = false
     @Option(help: ArgumentHelp("Write a page with the curves, for a browser.", valueName: "file.html"))
     var report: String?
     @Option(
@@ -248,6 +251,9 @@ package struct Bench: ParsableCommand {
             throw ExitCode(2)
         }
         if json == "-" { OutputFile.reserveStandardOutput() }
+        options.isBrief = Terminal.isInteractive && !verbose
+        // The replicas log to standard error, which may go elsewhere.
+        options.hidesLog = isatty(STDERR_FILENO) == 1 && !verbose
         let signals = SignalWatch()
         throw ExitCode(BenchRun(options, service: try chosenService(), signals: signals).run())
     }

@@ -2,6 +2,7 @@
 import ArgumentParser
 import Trireme
 import TriremeCLISupport
+import TriremeControl
 import TriremeTerminal
 
 struct Cluster: ParsableCommand {

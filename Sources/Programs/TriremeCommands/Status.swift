@@ -15,8 +15,8 @@ struct Status: ParsableCommand {
         abstract: "Show whether a replica serves its clients, who orders, and its counters.",
         discussion: """
             DIR is a replica's directory (serve --data), or that of a local cluster (cluster --data). The first lines say whether \
-            the replica serves its clients, or why not, who orders, and how the other members look from there. Then come its \
-            counters; a replica that has ended leaves its last ones. For a replica that runs, the last table says what the stages \
+            the replica serves its clients, or why not, who orders, and how the other members look from there. With --verbose, \
+            or into a pipe, its counters follow; a replica that has ended leaves its last ones. For a replica that runs, the last table says what the stages \
             of its turns did since the start. --json has all of this. With --at it asks one replica at its admin address.
 
             A host with shards has one line for each of them. --shard shows all the rest for one shard.
@@ -26,6 +26,8 @@ struct Status: ParsableCommand {
     var directory = ""
     @Flag(help: "Say what each counter means.")
     var explain = false
+    @Flag(help: "Show the counters on a terminal too.")
+    var verbose: Bool = false
     @Flag(help: "Print JSON.")
     var json = false
     @Flag(
@@ -92,6 +94,9 @@ struct Status: ParsableCommand {
         } else if json {
             let all = pages.map { JSON.object($0.json) }
             Terminal.say((all.count == 1 && pages[0].name == nil ? all[0] : .array(all)).text)
+        } else if Terminal.isInteractive, !verbose, !pages.isEmpty, pages.allSatisfy({ $0.report != nil }) {
+            for line in Self.reportLines(pages) + pages.flatMap(\.warnings) { Terminal.say(line) }
+            Terminal.say("\n--verbose adds the counters")
         } else {
             for line in Self.reportLines(pages) + [""] { Terminal.say(line) }
             for line in Self.lines(pages) { Terminal.say(line) }

@@ -2,6 +2,9 @@
 import Glibc
 
 package enum Terminal {
+    /// Whether a person reads standard output, and not a pipe or a file.
+    package static var isInteractive: Bool { isatty(STDOUT_FILENO) == 1 }
+
     /// One line on standard output.
     package static func say(_ line: String) { write(line + "\n", to: STDOUT_FILENO) }
     /// One line on standard error.

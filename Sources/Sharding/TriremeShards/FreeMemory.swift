@@ -1,5 +1,6 @@
 // How much more memory this process can get.
 import CTrireme
+import TriremeConfiguration
 
 package enum FreeMemory {
     /// `nil` where the system does not tell.

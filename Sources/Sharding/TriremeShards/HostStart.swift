@@ -1,5 +1,6 @@
 // What a host and each of its shards are started with.
 import Logging
+import TriremeControl
 import TriremeExecution
 
 package struct HostStart: Sendable {

@@ -1,4 +1,4 @@
-// Views that fold the states of several shards, each of which one site writes (docs/coding/sharding.md).
+// Views that fold the states of several shards, each of which one site writes (docs/coding/sites.md).
 
 /// What ``ServiceHost/view(_:of:atLeast:timeout:into:_:)`` has found.
 public struct ShardView<Value> {

@@ -2,6 +2,7 @@
 import Synchronization
 import Testing
 import Trireme
+import TriremeControl
 
 @Suite(.serialized, .timeLimit(.minutes(5))) struct FeedExamples {
     /// Stands for a database.

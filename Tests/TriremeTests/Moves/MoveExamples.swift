@@ -1,4 +1,4 @@
-// The code of docs/coding/sharding.md.
+// The code of docs/coding/moves.md.
 import TriremeShards
 
 private typealias Bank = TransactionExamples.Bank

@@ -1,4 +1,4 @@
-// The examples of docs/coding/clients.md, which has them word for word (DocumentedCodeTests).
+// The examples of docs/coding/remote-clients.md, which has them word for word (DocumentedCodeTests).
 import Testing
 import Trireme
 import TriremeClient

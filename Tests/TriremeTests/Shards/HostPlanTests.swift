@@ -3,6 +3,7 @@ import Foundation
 import Testing
 import Trireme
 import TriremeRuntime
+import TriremeShards
 
 @Suite struct HostPlanTests {
     /// Two nodes with four cores each, and a second thread for each core.

@@ -1,7 +1,7 @@
 // Keys, ranges, and the cluster file with shards.
 import Testing
 import Trireme
-import TriremeTerminal
+import TriremeText
 
 @Suite struct ShardFileTests {
     private static let halves =

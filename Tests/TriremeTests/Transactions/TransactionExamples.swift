@@ -1,4 +1,4 @@
-// The code of docs/coding/sharding.md. DocumentedCodeTests compares the two, and the tests of hosts run it.
+// The code of docs/coding/transactions.md. DocumentedCodeTests compares the two, and the tests of hosts run it.
 import TriremeShards
 
 enum TransactionExamples {

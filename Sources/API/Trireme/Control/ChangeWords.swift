@@ -1,5 +1,6 @@
 // A change of the members as one line of the control protocol: VERB MEMBER VALUE FORCE [MORE], with "-" for what is absent.
 import CTrireme
+import TriremeControl
 
 package struct ChangeWords: CustomStringConvertible {
     /// A member that was heard this recently may only be pausing.

@@ -1,6 +1,7 @@
 // How the operator's commands reach an embedded replica whose configuration is operable.
 import Logging
 import Synchronization
+import TriremeControl
 
 package final class OperatorAccess: Sendable {
     private let state: Mutex<(control: ReplicaControl, server: ControlServer)?> = Mutex(nil)

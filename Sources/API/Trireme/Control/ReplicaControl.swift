@@ -2,6 +2,7 @@
 import Dispatch
 import Glibc
 import Logging
+import TriremeControl
 import TriremeCore
 import TriremeRuntime
 import TriremeStorage

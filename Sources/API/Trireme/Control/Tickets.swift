@@ -1,5 +1,6 @@
 // Numbers for what a command has begun through the control socket and asks about later.
 import CTrireme
+import TriremeControl
 
 struct Tickets<Value> {
     /// A command that waits asks far more often.

@@ -2,6 +2,7 @@
 import CTrireme
 import Dispatch
 import Glibc
+import TriremeControl
 import TriremeRuntime
 
 /// Used on one queue only.
@@ -75,26 +76,4 @@ final class AddressKeeper: @unchecked Sendable {
 
     /// A failure is tried again with the next review.
     private func write(_ text: String) -> Bool { SmallFile(path: path).write(Array(text.utf8)) }
-}
-
-/// Does something four times a second on a queue of its own, until it is cancelled or dropped.
-final class Chore: @unchecked Sendable {
-    private static let everyNanoseconds: UInt64 = 250_000_000
-    private let timer: any DispatchSourceTimer
-
-    convenience init(_ label: String, _ body: @escaping @Sendable () -> Void) {
-        self.init(on: DispatchQueue(label: label), body)
-    }
-    init(on queue: DispatchQueue, _ body: @escaping @Sendable () -> Void) {
-        timer = DispatchSource.makeTimerSource(queue: queue)
-        // The chores of all shards come at the same moments, so that they share a wake-up.
-        let now = DispatchTime.now().uptimeNanoseconds
-        timer.schedule(
-            deadline: DispatchTime(uptimeNanoseconds: now - now % Self.everyNanoseconds),
-            repeating: .nanoseconds(Int(Self.everyNanoseconds)))
-        timer.setEventHandler(handler: body)
-        timer.activate()
-    }
-    deinit { timer.cancel() }
-    func cancel() { timer.cancel() }
 }

@@ -1,7 +1,8 @@
 // A typed service's refusals, between its bytes and the gateway's outcomes.
 import TriremeConfiguration
 import TriremeRuntime
-import TriremeTyped
+import TriremeSchema
+import TriremeTransactions
 
 extension RefusalFilter {
     package init(_ types: ServiceTypes) {

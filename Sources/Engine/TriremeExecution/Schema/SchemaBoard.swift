@@ -1,6 +1,6 @@
 // Where a typed replica's clients and listeners find the schema in force. The reactor writes it, and any thread reads it.
 import Synchronization
-import TriremeTyped
+import TriremeSchema
 
 package final class SchemaBoard: Sendable {
     package let types: ServiceTypes

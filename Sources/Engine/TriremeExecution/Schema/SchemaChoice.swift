@@ -1,5 +1,5 @@
 // Which of the members' offers comes into force next (PROTOCOL §21). Pure.
-import TriremeTyped
+import TriremeSchema
 
 package enum SchemaChoice {
     /// Returns the index of the largest offer that all members know; `nil` where nothing would change, or no offer will do.

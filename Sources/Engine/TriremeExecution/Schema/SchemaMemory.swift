@@ -1,6 +1,6 @@
 // What a replica remembers of the schema from one start to the next (docs/internals/disk-format.md#the-schema).
 import TriremeConfiguration
-import TriremeTyped
+import TriremeTransactions
 import TriremeWire
 
 package struct SchemaMemory: Equatable, Sendable {

@@ -1,7 +1,7 @@
 // The notes that one start of a typed replica orders: its offer, and the adoption of what all members have (PROTOCOL §21). Pure.
 import TriremeCore
 import TriremeRuntime
-import TriremeTyped
+import TriremeSchema
 
 struct SchemaProposer {
     let initialDigest: UInt64

@@ -1,6 +1,7 @@
 // The schema in force, and what each member offers (PROTOCOL §21). Replicated state, which notes change. Pure.
 import TriremeCore
-import TriremeTyped
+import TriremeSchema
+import TriremeTransactions
 import TriremeWire
 
 /// A schema that has come into force.

@@ -1,8 +1,8 @@
 // Holds one replica's program to the schema in force, and offers that program's types (PROTOCOL §21). The reactor's thread.
 import TriremeCore
 import TriremeRuntime
+import TriremeSchema
 import TriremeStateMachine
-import TriremeTyped
 
 /// How a host keeps the schema beyond its own life, and shares it.
 package struct SchemaSettings {

@@ -1,6 +1,7 @@
 // POST /control: how `trireme member` and `trireme backup` reach a replica from another host.
 import Synchronization
 import Trireme
+import TriremeControl
 
 package final class ControlRoute: Sendable {
     private struct State {

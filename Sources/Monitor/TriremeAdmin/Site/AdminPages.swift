@@ -1,6 +1,6 @@
 // What the sites of a replica and of a host have in common.
 import Trireme
-import TriremeTerminal
+import TriremeText
 
 package protocol AdminPages: Sendable {
     var gate: AdminGate { get }

@@ -4,7 +4,7 @@ import Synchronization
 import Trireme
 import TriremeReports
 import TriremeRuntime
-import TriremeTerminal
+import TriremeText
 
 /// Answers from before the replica has started until after it has ended. It does not keep the replica alive.
 package final class AdminSite: AdminPages {

@@ -2,7 +2,8 @@
 import CTrireme
 import Synchronization
 import Trireme
-import TriremeTerminal
+import TriremeControl
+import TriremeText
 
 package final class HostSite: AdminPages {
     private struct State {

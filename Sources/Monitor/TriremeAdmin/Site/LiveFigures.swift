@@ -1,6 +1,6 @@
 // What a replica did in the last seconds, and what keeps it from doing more. Pure.
 import TriremeRuntime
-import TriremeTerminal
+import TriremeText
 
 /// Everything that a replica had counted at a moment.
 struct LiveSample: Sendable {

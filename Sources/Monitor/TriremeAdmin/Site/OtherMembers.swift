@@ -3,7 +3,7 @@ import CTrireme
 import FoundationEssentials
 import Synchronization
 import Trireme
-import TriremeTerminal
+import TriremeText
 
 package final class OtherMembers: Sendable {
     package struct Place: Sendable {

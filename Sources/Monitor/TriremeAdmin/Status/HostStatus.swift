@@ -2,7 +2,7 @@
 import FoundationEssentials
 import Trireme
 import TriremeRuntime
-import TriremeTerminal
+import TriremeText
 
 /// Other releases read it: add only optional fields.
 package struct HostStatus: Decodable, Sendable {

@@ -3,7 +3,7 @@ import TriremeConfiguration
 import TriremeCore
 import TriremeReports
 import TriremeRuntime
-import TriremeTerminal
+import TriremeText
 
 package enum ReportText {
     /// - Parameter name: how the sentence begins, such as "replica 0".

@@ -1,6 +1,6 @@
 // What `trireme status` says of a replica whose disk has lost something: what is lost, what still works, and what to do.
 import TriremeCore
-import TriremeTerminal
+import TriremeText
 
 extension StatusPage {
     /// One sentence for each kind of loss that an operator has to act upon.

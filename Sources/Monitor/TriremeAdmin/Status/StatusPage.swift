@@ -3,7 +3,7 @@ import CTrireme
 import TriremeConfiguration
 import TriremeReports
 import TriremeRuntime
-import TriremeTerminal
+import TriremeText
 
 package struct StatusPage: Sendable {
     /// The replica's directory within a cluster's; `nil` when it was named itself.

@@ -1,7 +1,7 @@
 // What `trireme status` and the metrics say of the key-value store and its clients.
 import Glibc
 import Trireme
-import TriremeTerminal
+import TriremeText
 
 package struct StoreNote: ProcessNote {
     package static var fileName: String { "store" }

@@ -1,7 +1,7 @@
 // What `trireme status` says of datagrams that name a member and do not come from its address.
 import Trireme
 import TriremeReports
-import TriremeTerminal
+import TriremeText
 
 package enum StrangerWarning {
     /// Later it is no warning any more: what was behind it has been mended.

@@ -200,7 +200,7 @@ package struct BenchResult: Sendable {
     }
 
     /// The final table.
-    package var lines: [String] {
+    package func lines(isBrief: Bool = false) -> [String] {
         var rows = [["replica", "commands/s", "p50", "cpu s", "resident", "configured", "commit", "state hash"]]
         for replica in replicas {
             rows.append([
@@ -230,6 +230,9 @@ package struct BenchResult: Sendable {
             agrees
                 ? "agreement: all replicas have the same commit index and state hash"
                 : "NO AGREEMENT: the replicas' commit indexes or state hashes differ")
+        guard !isBrief else {
+            return lines + costLines + ["--verbose adds the replicas' log, and where their time went"]
+        }
         return lines + costLines + StageTable(counters).lines(seconds: seconds)
     }
 

@@ -53,7 +53,7 @@ package final class BenchRun {
             try start()
             var report = BenchReport(result: try measure(commandsPerSecond: options.commandsPerSecond))
             Terminal.say("")
-            for line in report.result.lines { Terminal.say(line) }
+            for line in report.result.lines(isBrief: options.isBrief) { Terminal.say(line) }
             if options.sweep { report.sweep = try sweep(upTo: report.result) }
             if options.limits { report.limits = try measureLimits(&report.result) }
             if report.result.hosts.count > 1 {
@@ -261,7 +261,7 @@ package final class BenchRun {
         ReplicaOrder(
             replica: replica, commandBytes: options.commandBytes, service: service.name,
             offset: Double(replica) / Double(lanes), isActive: replica < lanes, clients: options.clients,
-            commandMicroseconds: options.commandMicroseconds, isQuiet: options.isQuiet,
+            commandMicroseconds: options.commandMicroseconds, isQuiet: options.isQuiet || options.hidesLog,
             readPath: options.readPercent > 0 ? options.readPath : nil, lanes: lanes, sessions: sessions(of: replica),
             payload: options.payload.kind, tasks: options.tasks, together: options.together,
             usesExecutor: options.usesExecutor)

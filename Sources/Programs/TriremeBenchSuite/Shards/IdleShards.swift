@@ -3,6 +3,7 @@ import CTrireme
 import Trireme
 import TriremeBench
 import TriremeReports
+import TriremeShards
 import TriremeTerminal
 
 package struct IdleShards {

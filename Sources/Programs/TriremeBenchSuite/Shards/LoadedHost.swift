@@ -4,6 +4,7 @@ import Glibc
 import Logging
 import Trireme
 import TriremeBench
+import TriremeShards
 import TriremeTerminal
 
 package struct LoadedHost: Sendable {

@@ -1,6 +1,7 @@
 // The parent of a local cluster: starts serve processes, says when one ends, starts one again when asked, ends all.
 import ArgumentParser
 import Glibc
+import TriremeControl
 import TriremeShards
 import TriremeTerminal
 

@@ -1,6 +1,7 @@
 // What every change of hosts or shards does at the terminal: plan, begin, and show progress. The cluster does the work.
 import Glibc
 import TriremeAdmin
+import TriremeControl
 import TriremeShards
 import TriremeTerminal
 

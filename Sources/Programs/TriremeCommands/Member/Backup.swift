@@ -5,8 +5,10 @@ import Glibc
 import Trireme
 import TriremeAdmin
 import TriremeCLISupport
+import TriremeControl
 import TriremeCore
 import TriremeRuntime
+import TriremeShards
 import TriremeStorage
 import TriremeTerminal
 

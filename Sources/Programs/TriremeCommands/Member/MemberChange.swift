@@ -3,6 +3,7 @@ import ArgumentParser
 import Glibc
 import Trireme
 import TriremeCLISupport
+import TriremeControl
 import TriremeTerminal
 
 struct MemberReplace: ParsableCommand {

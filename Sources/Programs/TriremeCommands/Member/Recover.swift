@@ -6,6 +6,7 @@ import TriremeCLISupport
 import TriremeExecution
 import TriremeKeyValue
 import TriremeRuntime
+import TriremeShards
 import TriremeTerminal
 
 struct RecoverCommand: ParsableCommand {

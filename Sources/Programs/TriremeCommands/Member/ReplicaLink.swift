@@ -3,6 +3,7 @@ import ArgumentParser
 import Glibc
 import Trireme
 import TriremeAdmin
+import TriremeControl
 import TriremeStorage
 import TriremeTerminal
 

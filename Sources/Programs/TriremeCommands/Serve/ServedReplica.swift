@@ -4,6 +4,7 @@ import Logging
 import Trireme
 import TriremeAccess
 import TriremeAdmin
+import TriremeControl
 import TriremeKeyValue
 import TriremeRESP
 import TriremeRuntime

@@ -4,6 +4,7 @@ import FoundationEssentials
 import Glibc
 import Trireme
 import TriremeRuntime
+import TriremeShards
 import TriremeStorage
 import TriremeTerminal
 

@@ -1,6 +1,8 @@
 // How a host's shards fare, as its data directory tells.
 import Trireme
 import TriremeAdmin
+import TriremeControl
+import TriremeShards
 
 extension HostStatus {
     /// `nil` unless it is the directory of a host with shards.

@@ -3,6 +3,7 @@ import ArgumentParser
 import Glibc
 import Trireme
 import TriremeCLISupport
+import TriremeShards
 import TriremeTerminal
 
 struct MemberStart: ParsableCommand {

@@ -1,6 +1,7 @@
 // `trireme restore` of one host of a new cluster with shards.
 import Glibc
 import Trireme
+import TriremeShards
 import TriremeStorage
 import TriremeTerminal
 

@@ -3,6 +3,8 @@ import ArgumentParser
 import Glibc
 import Trireme
 import TriremeAdmin
+import TriremeControl
+import TriremeShards
 import TriremeTerminal
 
 struct ShardOption: ParsableArguments {

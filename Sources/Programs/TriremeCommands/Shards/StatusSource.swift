@@ -2,6 +2,8 @@
 import Glibc
 import Trireme
 import TriremeAdmin
+import TriremeControl
+import TriremeShards
 import TriremeTerminal
 
 struct StatusSource {

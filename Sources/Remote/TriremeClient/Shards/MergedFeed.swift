@@ -3,6 +3,8 @@
 /// The entries of some shards, sorted by their time, then by shard, then by position. Any two consumers get what they share in the same
 /// order, without a gap and without a duplicate.
 ///
+/// A consumer learns of an added shard within 2 s. Entries of that shard from before then may come after later ones.
+///
 /// ```swift
 /// var feed = host.events(after: stored).makeAsyncIterator()
 /// while let event = try await feed.next() { try database.write(event.value, cursor: feed.cursor.description) }
@@ -126,6 +128,15 @@ public struct MergedFeed<Value: Sendable>: AsyncSequence, Sendable {
             let next = Merger(sources, allOf: feed.shards == nil ? feed.router.atlas : nil)
             (merger, hasOrigins) = (next, false)
             return next
+        }
+    }
+}
+
+extension ShardRouter {
+    /// - Parameter shards: `nil` for all.
+    package func feed(_ kind: FeedKind, of shards: [Int]?, after cursor: ShardCursor?) -> MergedFeed<[UInt8]> {
+        MergedFeed(router: self, kind: kind, shards: shards, cursor: cursor ?? ShardCursor()) {
+            $0.value
         }
     }
 }

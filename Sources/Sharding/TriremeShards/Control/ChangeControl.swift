@@ -1,4 +1,5 @@
 // A host's answers to `trireme host`, `trireme shard add` and `trireme shard remove`. Requests come one at a time.
+import TriremeControl
 
 struct ChangeControl: Sendable {
     /// The requests that need no administrator.

@@ -2,6 +2,7 @@
 import Dispatch
 import Logging
 import Synchronization
+import TriremeControl
 
 final class EmbeddedControl: Sendable {
     private let state: Mutex<(control: HostControl, server: ControlServer)?>

@@ -2,6 +2,7 @@
 import Dispatch
 import Glibc
 import Logging
+import TriremeControl
 
 /// What differs between `trireme serve` and an embedded host.
 package protocol OperatedHost: Sendable {

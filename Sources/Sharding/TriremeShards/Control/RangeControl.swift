@@ -1,5 +1,6 @@
 // A host's answers to `trireme shard`, and to the pause of `trireme backup`. Requests come one at a time.
 import Synchronization
+import TriremeControl
 
 package final class RangeControl: Sendable {
     /// The requests that need no administrator.

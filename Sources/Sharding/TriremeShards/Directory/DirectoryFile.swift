@@ -5,7 +5,7 @@ import Glibc
 package struct DirectoryFile: Sendable {
     package static let name: String = "directory"
     private static let mark: [UInt8] = Array("trireme-directory/".utf8)
-    private static let heading: [UInt8] = mark + Array("1\n".utf8)
+    private static let heading: [UInt8] = Array("trireme-directory/1\n".utf8)
     private static let copies: Wire<Contents> = TransactionCoding.wire()
 
     private struct Contents {

@@ -1,0 +1,39 @@
+// What a router needs of one shard, whether its replica is in this process or on another host.
+import TriremeConfiguration
+
+/// Any number of tasks share a link. Making one does not wait for the shard.
+package protocol ShardLink: Sendable {
+    typealias Reply = (reply: [UInt8], position: CommandPosition)
+
+    /// Whether a replica serves the link at present. Only a hint.
+    var isConnected: Bool { get }
+
+    /// Throws for a typed command that the shard's schema in force lacks, as far as the link knows that schema.
+    func admit(_ command: [UInt8]) throws(TriremeError)
+    func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) async throws(TriremeError) -> Reply
+    func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?) async throws(TriremeError) -> Reply
+    /// The subscription ends when nobody refers to its source.
+    func follow(_ kind: FeedKind, from start: FeedStart) throws(TriremeError) -> any ShardSource
+    func close(timeout: Duration) async
+}
+
+extension ShardLink {
+    package func admit(_ command: [UInt8]) throws(TriremeError) {}
+}
+
+/// One shard's feed, for a merge.
+package protocol ShardSource: AnyObject, Sendable {
+    /// Waits until there are entries, or until the shard has passed a wanted time, and returns at once when its task is cancelled. One task
+    /// calls it. It may return without news.
+    ///
+    /// - Returns: the next entries, and a time such that no entry after them is earlier ◆. That may be 0.
+    func next() async throws(TriremeError) -> (entries: [FeedEntry<[UInt8]>], passed: UInt64)
+
+    /// For a feed from the newest entry: the position after which it has begun. The task that calls ``next()`` reads it after the first news.
+    var origin: FeedPosition? { get }
+
+    /// Makes the shard's time pass this one, and ``next()`` tell of it. Any thread calls it, and it does not wait.
+    ///
+    /// The times rise, and the merge asks for the next one only when the one before is passed.
+    func want(beyond time: UInt64)
+}

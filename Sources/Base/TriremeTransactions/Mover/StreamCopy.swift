@@ -1,0 +1,100 @@
+// Copies ranges piece by piece while they take writes (PROTOCOL §20). One task uses it.
+import TriremeConfiguration
+
+struct StreamCopy {
+    /// Well below the time after which a host abandons the stream, unless the shard cannot order that either.
+    private static var retryTimeout: Duration { .seconds(10) }
+    private static var confirmBytes: UInt64 { 256 << 10 }
+
+    let stream: RangeStream
+    private(set) var pieces: Int = 0
+    private(set) var bytes: Int = 0
+    private let rounds: TransactionRounds
+    private let tell: @Sendable (Int) -> Void
+    private var cursor: StreamCursor = StreamCursor()
+    private var backlog: Int = 0
+    private var confirmed: UInt64 = 0
+    /// A piece that the target may have in part. Under its number it may get no other ◆.
+    private var unconfirmed: StreamPiece?
+    private var pace: StreamPace = StreamPace()
+
+    /// - Parameter tell: gets the bytes so far.
+    init(_ stream: RangeStream, through rounds: TransactionRounds, tell: @escaping @Sendable (Int) -> Void) {
+        (self.stream, self.rounds, self.tell) = (stream, rounds, tell)
+    }
+
+    /// Returns a refusal, if there is one.
+    func prepareTarget() async throws(TriremeError) -> Transfer.Result? {
+        while true {
+            switch try await rounds.send(.expect(stream), to: stream.request.target) {
+            case .refused(.uncleared) where !Task.isCancelled: continue
+            case .refused(let refusal): return .refused(refusal, shard: stream.request.target)
+            default: return nil
+            }
+        }
+    }
+
+    /// Copies until the target has all that the source had at the last read. After a freeze that is all there is ◆.
+    mutating func catchUp(isFrozen: Bool) async throws(TriremeError) -> Transfer.Result? {
+        var (progress, triedSince) = (StreamProgress(rangeBytes: stream.bytes), ContinuousClock.now)
+        while true {
+            let begin = ContinuousClock.now
+            do {
+                if let refusal = try await copyPiece(bytes: isFrozen ? StreamPace.bytesMaximum : pace.pieceBytes) {
+                    return refusal
+                }
+            } catch {
+                // A read and a fragment may both be repeated, and an election must not cost the whole copy.
+                guard !isFrozen, TransactionRounds.passing.contains(error.code), .now < triedSince + Self.retryTimeout,
+                    (try? await Task.sleep(for: .milliseconds(50))) != nil
+                else { throw error }
+                continue
+            }
+            if !isFrozen { confirmChanges() }
+            guard backlog > 0 || !cursor.hasSeenAll else { return nil }
+            triedSince = .now
+            guard progress.goesOn(at: cursor, backlog: backlog, copiedBytes: bytes, now: .now) else {
+                return .refused(.outrun, shard: stream.request.source)
+            }
+            guard !Task.isCancelled else { throw .moveIsCancelled }
+            // The last two hold where large values are replaced while they are copied.
+            let isBehind = backlog > 0 || cursor.walk == nil || stream.bytes > 0 && bytes > stream.bytes
+            let pause = isFrozen ? .zero : pace.note(took: begin.duration(to: .now), isBehind: isBehind)
+            if pause > .zero { try? await Task.sleep(for: pause) }
+        }
+    }
+
+    private mutating func copyPiece(bytes wanted: Int) async throws(TriremeError) -> Transfer.Result? {
+        let (source, target, isRepeated) = (stream.request.source, stream.request.target, unconfirmed != nil)
+        let piece: StreamPiece
+        if let unconfirmed {
+            piece = unconfirmed
+        } else {
+            let answer = try await rounds.ask(
+                .nextPiece(stream, from: cursor, bytes: wanted), of: source, timeout: Transfer.stepTimeout)
+            piece = (try? TransactionCoding.streamPieces.decode(answer)) ?? .refused(.immovable)
+        }
+        switch piece {
+        case .refused(let refusal): return .refused(refusal, shard: source)
+        case .piece(let contents, let next, let unread):
+            unconfirmed = piece
+            let fragments = StreamFragment.all(of: contents, piece: pieces, in: stream)
+            if let refusal = try await rounds.sendAll(fragments.map { .stream(.fragment($0)) }, to: target) {
+                return .refused(refusal, shard: target)
+            }
+            (pieces, bytes) = (pieces + (contents.isEmpty ? 0 : 1), bytes + contents.count)
+            // A piece that was read long ago says nothing of the present.
+            (cursor, backlog, unconfirmed) = (next, isRepeated ? max(1, unread) : unread, nil)
+            tell(bytes)
+            return nil
+        }
+    }
+
+    private mutating func confirmChanges() {
+        guard cursor.changes >= confirmed + Self.confirmBytes else { return }
+        confirmed = cursor.changes
+        Task { [rounds, stream, confirmed] in
+            _ = try? await rounds.send(.confirm(stream, changes: confirmed), to: stream.request.source)
+        }
+    }
+}

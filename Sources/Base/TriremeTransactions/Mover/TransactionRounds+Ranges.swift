@@ -1,0 +1,155 @@
+// What moves need of the shards: their steps, and where each shard says that its ranges are.
+import TriremeConfiguration
+import TriremeRequests
+
+extension TransactionRounds {
+    package func send(_ step: MoveStep, to shard: Int) async throws(TriremeError) -> TransactionStanding {
+        try await send(named: .move(step), to: shard)
+    }
+    package func send(_ step: StreamStep, to shard: Int) async throws(TriremeError) -> TransactionStanding {
+        try await send(named: .stream(step), to: shard)
+    }
+    /// Its error names the shard.
+    func send(named step: TransactionStep, to shard: Int) async throws(TriremeError) -> TransactionStanding {
+        do { return try await send(step, to: shard, timeout: Transfer.stepTimeout) } catch { throw error.naming(shard) }
+    }
+
+    /// Sends the steps side by side, and returns a refusal if there is one.
+    func sendAll(_ steps: [TransactionStep], to shard: Int) async throws(TriremeError) -> TransactionRefusal? {
+        let lanes = min(steps.count, Transfer.piecesInFlight)
+        return try await withTaskGroup(of: Swift.Result<TransactionRefusal?, TriremeError>.self) { group in
+            for lane in 0..<lanes {
+                group.addTask {
+                    await send(stride(from: lane, to: steps.count, by: lanes).map { steps[$0] }, to: shard)
+                }
+            }
+            for await result in group {
+                if case .success(nil) = result { continue }
+                return result
+            }
+            return .success(nil)
+        }.get()
+    }
+    private func send(_ steps: [TransactionStep], to shard: Int) async
+        -> Swift.Result<TransactionRefusal?, TriremeError>
+    {
+        do {
+            for step in steps {
+                if case .refused(let refusal) = try await send(named: step, to: shard) { return .success(refusal) }
+            }
+        } catch { return .failure(error) }
+        return .success(nil)
+    }
+
+    /// `nil` from a shard that knows nothing of streams.
+    package func streams(of shard: Int, _ strength: ReadStrength) async throws(TriremeError) -> StreamReport? {
+        let answer = try await ask(named: .streams, of: shard, strength)
+        return try? TransactionCoding.streamReports.decode(answer)
+    }
+    /// `nil` from a shard that cannot tell.
+    package func sizes(of shard: Int) async throws(TriremeError) -> ShardSizes? {
+        let answer = try await ask(named: .sizes, of: shard, .linearizable)
+        return try? TransactionCoding.sizes.decode(answer)
+    }
+    private func ask(named inquiry: ShardInquiry, of shard: Int, _ strength: ReadStrength) async throws(TriremeError)
+        -> [UInt8]
+    {
+        do { return try await ask(inquiry, of: shard, strength, timeout: Transfer.stepTimeout) } catch {
+            throw error.naming(shard)
+        }
+    }
+
+    /// `nil` from a shard that knows nothing of moves.
+    @discardableResult package func learnRanges(of shard: Int, timeout: Duration) async throws(TriremeError)
+        -> RangeReport?
+    {
+        let answer: [UInt8]
+        do { answer = try await ask(.ranges, of: shard, timeout: timeout) } catch { throw error.naming(shard) }
+        let report = try? TransactionCoding.rangeReports.decode(answer)
+        router.atlas.learn(report?.runs ?? [])
+        return report
+    }
+
+    /// Afterwards the atlas has every move that had finished before the call.
+    ///
+    /// - Throws: where a shard does not answer, or where keys are in a shard that the atlas lacks.
+    package func learnAllRanges(timeout: Duration) async throws(TriremeError) {
+        let failures = await withTaskGroup(of: TriremeError?.self) { group in
+            for shard in router.map.shards {
+                group.addTask { await failureToLearnRanges(of: shard.id, timeout: timeout) }
+            }
+            return await group.reduce(into: [TriremeError]()) { if let failure = $1 { $0.append(failure) } }
+        }
+        if let failure = failures.first { throw failure }
+    }
+
+    /// The ranges with a move that their source or target has forgotten, as after a restore of copies from different moments. Call it after
+    /// ``learnAllRanges(timeout:)``: each shard has to know by now what the atlas knew then.
+    package func disputedRanges(timeout: Duration) async throws(TriremeError) -> KeyRanges {
+        let known = router.atlas.places.runs.filter { $0.epoch > 0 }
+        var disputed: [Int] = []
+        for shard in known.isEmpty ? [] : router.map.shards.map(\.id) {
+            guard let report = try await learnRanges(of: shard, timeout: timeout) else { continue }
+            var own = RangePlaces()
+            own.merge(report.runs)
+            for run in known {
+                disputed += run.ranges.filter { range in
+                    let claims = own[range]?.shard ?? router.atlas.founder(ofRange: range) == shard
+                    return own[range]?.epoch ?? 0 < run.epoch && (claims || run.shard == shard)
+                        && !report.undecided.contains(range: range)
+                }
+            }
+        }
+        return KeyRanges(disputed)
+    }
+
+    /// Gives those of the ranges that are disputed to one shard, with the keys that it has of them. Returns them.
+    package func settle(_ ranges: KeyRanges, at owner: Int, timeout: Duration) async throws(TriremeError) -> KeyRanges {
+        guard router.atlas[owner] != nil else { throw router.map.unknown(owner) }
+        try await learnAllRanges(timeout: timeout)
+        let disputed = try await disputedRanges(timeout: timeout).intersection(ranges)
+        guard !disputed.isEmpty else { return disputed }
+        let epoch = (router.atlas.places.runs.map(\.epoch).max() ?? 0) + 1
+        let others = router.map.shards.map(\.id).filter { $0 != owner }
+        // Epoch 0 changes nothing, and shows whether the owner would refuse. The owner is last, so the ranges stay disputed until then.
+        for (shard, epoch) in [(owner, UInt32(0))] + (others + [owner]).map({ ($0, epoch) }) {
+            guard
+                case .refused(let refusal) = try await send(
+                    .settle(disputed, owner: owner, epoch: epoch, at: shard), to: shard)
+            else { continue }
+            throw refusal.explanation(of: "the repair", at: shard).error
+        }
+        try await learnAllRanges(timeout: timeout)
+        guard try await !disputedRanges(timeout: timeout).overlaps(disputed) else {
+            throw TriremeError(
+                .unavailable, "some of the ranges moved during the repair, and are still disputed: repeat it")
+        }
+        return disputed
+    }
+
+    private func failureToLearnRanges(of shard: Int, timeout: Duration) async -> TriremeError? {
+        do {
+            for other in Set(try await learnRanges(of: shard, timeout: timeout)?.runs.map(\.shard) ?? [])
+            where !router.atlas.wasRemoved(other) {
+                try await router.atlas.find(other)
+            }
+        } catch { return error.isShardRemoval ? nil : error }
+        return nil
+    }
+}
+
+extension TriremeError {
+    static var moveIsCancelled: TriremeError { TriremeError(.notSubmitted, "the move was cancelled") }
+
+    /// An error of a local replica does not say which shard it is about, and one of a remote link does not say whose user it means.
+    package func naming(_ shard: Int) -> TriremeError {
+        guard code != .unauthenticated else {
+            return TriremeError(
+                code,
+                "shard \(shard) refuses the user that this host was started with: check its name, secret and permission",
+                cause: self)
+        }
+        return message.contains("shard \(shard)")
+            ? self : TriremeError(code, "shard \(shard): \(message)", cause: cause)
+    }
+}

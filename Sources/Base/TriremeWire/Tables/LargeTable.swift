@@ -1,0 +1,119 @@
+// Dictionaries for a large state (docs/coding/large-states.md).
+
+/// A dictionary that never pauses, neither when it grows nor at the first write during a snapshot.
+///
+/// Its order follows from its keys' stored fields. It is the same at every replica, so a service may iterate over it. Keys that are
+/// equal by `==` must have equal fields.
+///
+/// It has the bytes and the digest of a `Dictionary`, so a service can swap one for the other and keep its data.
+public typealias LargeDictionary<Key: Hashable, Value> = LargeTable<HashOrder<Key>, Value>
+
+/// A ``LargeDictionary`` whose keys ascend, for ranges and for the smallest or largest key. Rising keys are its fastest.
+public typealias LargeSortedDictionary<Key: Comparable, Value> = LargeTable<AscendingOrder<Key>, Value>
+
+/// What ``LargeDictionary`` and ``LargeSortedDictionary`` are. Use those names.
+///
+/// A copy takes constant time. Each call with a key takes logarithmic time, also after a copy.
+public struct LargeTable<Order: KeyOrder, Value> {
+    /// What finds an entry.
+    public typealias Key = Order.Key
+    /// One entry.
+    public typealias Element = (key: Key, value: Value)
+
+    @usableFromInline var tree: TableTree<Order, Value> = TableTree()
+
+    /// An empty table.
+    @inlinable public init() {}
+
+    /// The number of entries.
+    @inlinable public var count: Int { tree.count }
+    /// Whether it has no entries.
+    @inlinable public var isEmpty: Bool { tree.count == 0 }
+
+    /// The key's value. Setting `nil` removes the entry.
+    @inlinable public subscript(key: Key) -> Value? {
+        get { tree.value(at: .init(key)) }
+        _modify {
+            let probe = TableTree<Order, Value>.Probe(key)
+            let slot = tree.slot(at: probe)
+            var value = slot?.move()
+            defer {
+                if let value = value.take() {
+                    if let slot { slot.initialize(to: value) } else { tree.insert(value, at: probe) }
+                } else if slot != nil {
+                    tree.removeEmptied(at: probe)
+                }
+            }
+            yield &value
+        }
+    }
+
+    /// The key's value, or the default. A change inserts the key.
+    @inlinable public subscript(key: Key, default fallback: @autoclosure () -> Value) -> Value {
+        get { self[key] ?? fallback() }
+        _modify {
+            let probe = TableTree<Order, Value>.Probe(key)
+            if let slot = tree.slot(at: probe) {
+                yield &slot.pointee
+            } else {
+                var value = fallback()
+                defer { tree.insert(value, at: probe) }
+                yield &value
+            }
+        }
+    }
+
+    /// Sets a key's value, and returns the former one.
+    @inlinable @discardableResult public mutating func updateValue(_ value: Value, forKey key: Key) -> Value? {
+        Self.exchange(&self[key], with: value)
+    }
+    /// Removes a key, and returns its value.
+    @inlinable @discardableResult public mutating func removeValue(forKey key: Key) -> Value? { self[key].take() }
+    /// Removes all entries. Freeing them takes linear time.
+    @inlinable public mutating func removeAll() { tree = TableTree() }
+
+    @inlinable static func exchange(_ place: inout Value?, with value: Value) -> Value? {
+        defer { place = value }
+        return place.take()
+    }
+
+    /// The first entry in the table's order.
+    @inlinable public var first: Element? { first { _ in true } }
+    /// The last entry in the table's order.
+    @inlinable public var last: Element? { reversed().first { _ in true } }
+    /// The keys, in the table's order.
+    @inlinable public var keys: LazyMapSequence<Self, Key> { lazy.map(\.key) }
+    /// The values, in the order of their keys.
+    @inlinable public var values: LazyMapSequence<Self, Value> { lazy.map(\.value) }
+
+    /// The entries from a key on, whether the table has that key or not. Use it to go through a table in several commands.
+    @inlinable public func entries(from key: Key) -> Entries { Entries(TableCursor(tree, from: .init(key))) }
+    /// The entries from a key back to the first one.
+    @inlinable public func entries(downFrom key: Key) -> Entries {
+        Entries(TableCursor(tree, from: .init(key), isBackward: true))
+    }
+    /// All entries, the last one first.
+    @inlinable public func reversed() -> Entries { Entries(TableCursor(tree, isBackward: true)) }
+
+    /// Some of a table's entries, as they were when it was made.
+    public struct Entries: Sequence, IteratorProtocol {
+        @usableFromInline var cursor: TableCursor<Order, Value>
+
+        @inlinable init(_ cursor: TableCursor<Order, Value>) { self.cursor = cursor }
+
+        /// The next entry.
+        @inlinable public mutating func next() -> (key: Key, value: Value)? {
+            defer { withExtendedLifetime(cursor.row) {} }
+            return cursor.next().map { ($0.pointee.key, $0.pointee.payload) }
+        }
+    }
+}
+
+extension LargeTable: Sequence {
+    /// Goes through the entries in the table's order.
+    @inlinable public func makeIterator() -> Entries { Entries(TableCursor(tree)) }
+    /// The same as ``count``.
+    @inlinable public var underestimatedCount: Int { count }
+}
+
+extension LargeTable: Sendable where Key: Sendable, Value: Sendable {}

@@ -1,0 +1,2 @@
+// Whoever prints also formats numbers.
+@_exported import TriremeText
