@@ -11,7 +11,7 @@ SEEDS ?= 200
 # Scripts with type annotations: every new one belongs here.
 TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/compare/encryption Benchmarks/compare/remote Benchmarks/compare/paired.py Benchmarks/compare/instructions Benchmarks/compare/counts Benchmarks/compare/curve Benchmarks/compare/compression $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
 TYPED_PYTHON += Tests/EndToEnd/pipeline.py Tests/EndToEnd/redis-cluster.py Tests/EndToEnd/greedy.py Tests/EndToEnd/redis-moves.py
-TYPED_PYTHON += Tests/links-in-docs.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
+TYPED_PYTHON += Tests/links-in-docs.py Tests/layers.py Tests/formats.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
 TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py namespaces.py follow.py moves.py large_moves.py switched.py conditions.py) Tests/EndToEnd/switch.py Tests/Chaos/shards.py Tests/Chaos/transfers.py
 TYPED_PYTHON += $(wildcard Benchmarks/peers/*.py Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py Packaging/*.py)
 SHELL_SCRIPTS = $$(Tests/files -z | xargs -0 grep -lsE '^\#!.*bash') $$(Tests/files '*.sh')
@@ -92,12 +92,9 @@ soak: test-build
 	TRIREME_HUNT=1 TRIREME_CORE_SEEDS=5000 $(SUITES) --filter 'TriremeCoreTests.*Random|StateTests|FaultTests|AnnouncedModelTests|TransactionHistoryTests'
 	$(BINARY) simulate --soak $(if $(HOURS),$$(awk 'BEGIN { print $(HOURS) * 3600 }'),$(or $(SECONDS),600)) --corpus $(CORPUS) $(ARGS)
 
-# After a change, in three minutes at most: what compiles in debug, formatting, and the suites that need no long runs.
-# FILTER=X runs those tests instead, and builds only their targets and what these depend on; `swift test` would build every product too.
-quick: test-setup
-	swift format lint --strict --recursive Package.swift Sources Tools Tests Examples Benchmarks
-	TRIREME_TEST_TARGETS=$$(Tests/targets-for '$(or $(FILTER),$(QUICK))') Tools/swift build --scratch-path .build_debug --product triremePackageTests
-	.build_debug/debug/triremePackageTests.xctest --testing-library swift-testing --filter '$(or $(FILTER),$(QUICK))'
+# After a change: the format of the changed files, and the tests of FILTER in a debug build. By default, the suites that need no long runs.
+quick: setup
+	@Tests/quick '$(or $(FILTER),$(QUICK))'
 
 # The suites under the thread sanitizer, as far as their code runs in several threads; and under the address sanitizer.
 # All at once, the slowed tests would run into their timeouts.
@@ -179,6 +176,8 @@ lint: test-setup
 	clang++ -std=c++20 -fsyntax-only -Wall -Wextra -Wconversion -Wshadow -Wpedantic -Werror -I Sources/Bindings/CTriremeAPI/include -I Clients/Cpp \
 	  Examples/Cpp/*.cpp Tests/Cpp/*.cpp Benchmarks/c/*.cpp
 	Tests/core-view.py
+	Tests/layers.py
+	Tests/formats.py
 	python3 -B Tools/Reference/comments.py
 	shellcheck --severity=warning $(SHELL_SCRIPTS)
 	! grep -nE '\| *grep -[A-Za-z]*q' $(SHELL_SCRIPTS)
@@ -192,7 +191,7 @@ lint: test-setup
 docs: test-setup
 	python3 -B Tools/Reference/build.py
 
-# Links and anchors, the length of the manual, and the files, commands, options, counters and settings that the documents name.
+# Links and anchors, the length of each page, and the files, commands, options, counters and settings that the documents name.
 docs-check: simulator test-setup
 	Tests/links-in-docs.py
 	Tests/names-in-docs.py

@@ -15,10 +15,8 @@ bench() {
     say "$name: $(grep -m 1 'MB/s' "$WORK/bench.log")"
 }
 
-bench "disk, three" --replicas 3
 bench "disk, five" --replicas 5
 bench "memory, three" --replicas 3 --durability memory
-bench "memory, five" --replicas 5 --durability memory
 bench "open loop" --rate 20000
 bench "light load in memory" --rate 2000 --durability memory
 # One allocation for each of the replicas' reports would make 150.

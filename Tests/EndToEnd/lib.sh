@@ -16,6 +16,8 @@ die() {
     echo "$SUITE: FAILED: $*" >&2
     exit 1
 }
+# on_terminal COMMAND…: prints what a person would see.
+on_terminal() { python3 -c 'import pty, sys; sys.exit(pty.spawn(sys.argv[1:]) != 0)' "$@" </dev/null; }
 # skip WHAT NEED: a check that this machine cannot run. Tests/run lists these lines.
 skip() { echo "SKIPPED: $1: it needs $2"; }
 # skip_all NEED

@@ -2,10 +2,10 @@
 # Three replicas of an older program are replaced one by one by today's, under load: one of them goes back and comes again, one was away for
 # a while. No acknowledged write may be missing, and the throughput may not stay below 80 % of what it was for longer than a second.
 # Sessions and large values are refused until all members have them, and work afterwards.
-#   Tests/EndToEnd/upgrade.sh [PROGRAM|COMMIT]: the older program, or the commit to build it from (f616a8f3, the last release; 91547c5 and 7623ed7 came before)
+#   Tests/EndToEnd/upgrade.sh [PROGRAM|COMMIT]: the older program, or the commit to build it from (44b896a4, the last release; f616a8f3, 91547c5 and 7623ed7 came before)
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-use_older "${1:-f616a8f3}"
+use_older "${1:-44b896a4}"
 # Writes a second: few beside what a cluster can take, since all replicas share this machine's disk.
 RATE=${RATE:-2000}
 DIR=$WORK/cluster

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import scheduler
 from stage import Outcome, Stage, excerpt
-from stages import LONG, REGULAR
+from stages import ENGINE_ALONE, LONG, REGULAR
 
 LOGS = Path(".build/test-logs")
 
@@ -18,10 +18,10 @@ LOGS = Path(".build/test-logs")
 def select(names: list[str], stages: list[Stage]) -> list[Stage]:
     """The stages and groups with these names, and all that they need. A stage stands after those that it needs."""
     wanted = set(names)
-    if unknown := wanted - {name for stage in stages for name in (stage.name, stage.group) if name}:
+    if unknown := wanted - {name for stage in stages for name in stage.names}:
         raise ValueError(f"there is no stage {min(unknown)!r}: --list names the stages, and --long --list the slow ones")
     for stage in reversed(stages):
-        if stage.name in wanted or stage.group in wanted:
+        if stage.names & wanted:
             wanted |= {stage.name, *stage.needs}
     return [stage for stage in stages if stage.name in wanted]
 
@@ -60,12 +60,13 @@ def main() -> int:
     parser.add_argument("--list", action="store_true", help="show the stages with their groups and commands, and run none")
     parser.add_argument("--no-skips", action="store_true", help="fail if this machine cannot run a check")
     options = parser.parse_intermixed_args()
+    known = ENGINE_ALONE if options.names == ["engine"] else REGULAR + LONG
     try:
-        stages = select(options.names or [stage.name for stage in (LONG if options.long else REGULAR)], REGULAR + LONG)
+        stages = select(options.names or [stage.name for stage in (LONG if options.long else REGULAR)], known)
     except ValueError as error:
         parser.error(str(error))
     if options.list:
-        print(*(f"{stage.name:16}{stage.group:11}{stage.command}" for stage in stages), sep="\n")
+        print(*(f"{stage.name:16}{stage.groups:18}{stage.command}" for stage in stages), sep="\n")
         return 0
     os.chdir(Path(__file__).resolve().parents[2])
     # make would hand its ARGS on to the stages that call make.

@@ -10,6 +10,7 @@ from collections.abc import Generator
 from dataclasses import dataclass
 from pathlib import Path
 
+from clock import StageClock
 from stage import Load, Outcome, Stage, read_outcome
 
 WAITING_AT_ONCE = 3
@@ -44,16 +45,17 @@ class Job:
             self._process = subprocess.Popen(
                 [*priority, "bash", "-eo", "pipefail", "-c", stage.command], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 preexec_fn=os.setpgrp)
+        self._clock = StageClock(self._process.pid)
 
     def result(self) -> Result | None:
         seconds, cpu_before = time.monotonic() - self._begin, cpu_seconds_of_children()
         status = self._process.poll()
-        if status is None and seconds < self.stage.timeout_seconds:
+        if status is None and self._clock.seconds() < self.stage.timeout_seconds:
             return None
         self.end()
         output = self._log.read_text(errors="replace")
         if status is None:
-            output += f"\nthe stage was ended after {seconds:.0f} s, its timeout"
+            output += f"\nthe stage was ended after {seconds:.0f} s: its timeout is {self.stage.timeout_seconds:.0f} s, without waits for a CPU"
         return Result(self.stage, read_outcome(1 if status is None else status, output), output, seconds, cpu_seconds_of_children() - cpu_before)
 
     def end(self) -> None:

@@ -26,9 +26,13 @@ class Stage:
     command: str
     load: Load = Load.WAITS
     needs: tuple[str, ...] = ()
-    # A name that selects several stages.
-    group: str = ""
+    # Names that select several stages, with spaces between them.
+    groups: str = ""
     timeout_seconds: float = 1800
+
+    @property
+    def names(self) -> set[str]:
+        return {self.name, *self.groups.split()}
 
 
 @dataclass

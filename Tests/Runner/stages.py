@@ -7,6 +7,9 @@ SUITES = ".build/release/triremePackageTests.xctest --testing-library swift-test
 # Idle replicas poll, so many tests at once take three times as long.
 FEW_AT_ONCE = "SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH=8"
 MODELS = r"^Trireme(Core|Explorer|Simulator)Tests\."
+ENGINE_PARTS = r"^Trireme(Runtime|Storage|Transport)Tests\."
+ENGINE_TARGETS = " ".join(f"Trireme{name}Tests" for name in "Core Explorer Simulator Runtime Storage Transport".split())
+SMALL = "--traits Bench --scratch-path .build/bench"
 # Many fixed seeds of one mix. The regular stages keep the seeds that once failed, and ten of each mix.
 SWEEPS = "SeedsEndWell|distantSeeds|discordantSeeds|CircumstanceTests/eachIsMet|faultsMeetReplicasAtRest|LinkSetsOf"
 WITH_IO = "DirectReceiveTests|RingDeviceTests|SharedDatagramTests|NetworkTests|WindowTests|ReplicaTests|ReplicaLifeTests|SnapshotTests"
@@ -20,32 +23,53 @@ def slow(name: str, command: str, *needs: str) -> Stage:
     return Stage(name, command, Load.ALONE, needs, timeout_seconds=3 * HOUR)
 
 
+def engine(folder: str, options: str = "") -> list[Stage]:
+    """The engine's stages, for the build in a folder."""
+    suites = f"{folder}/engine.xctest --testing-library swift-testing"
+    return [
+        Stage("small-cluster", f"Tests/EndToEnd/small-cluster.sh {folder}/trireme-bench", Load.TIMED, ("build",), "engine processes"),
+        # The next build of suites replaces the bundle.
+        Stage("build-engine", f"TRIREME_TEST_TARGETS='{ENGINE_TARGETS}' Tools/build 'the suites of the engine' --product triremePackageTests {options}; "
+              f"cp {folder}/triremePackageTests.xctest {folder}/engine.xctest", Load.COMPUTES, ("build",), timeout_seconds=HOUR),
+        Stage("seeds", f"{folder}/trireme-simulator simulate --mix all --seed 201 --seeds 10", Load.COMPUTES, ("build",), "engine"),
+        Stage("engine-parts", f"{suites} --filter '{ENGINE_PARTS}'", Load.TIMED, ("build-engine",), "engine suites"),
+        Stage("models", f"{suites} --filter '{MODELS}' --skip '{SWEEPS}'", Load.COMPUTES, ("build-engine",), "engine suites"),
+    ]
+
+
+# Its threads yield to each other, which takes ten times as long on a busy machine.
+SHIM = Stage("shim", "make shim-plain", Load.ALONE, groups="engine")
+
+# `./run test engine` shares the small build of `./run bench`, which has no BoringSSL and no SwiftNIO. So it leaves out the tests of encryption.
+ENGINE_ALONE: list[Stage] = [
+    SHIM,
+    Stage("build", f"for product in trireme-bench trireme-simulator; do Tools/build $product --product $product {SMALL}; done", timeout_seconds=HOUR),
+    *engine(".build/bench/release", SMALL),
+]
+
 REGULAR: list[Stage] = [
-    # Its threads yield to each other, which takes ten times as long on a busy machine.
-    Stage("shim", "make shim-plain", Load.ALONE),
+    SHIM,
     Stage("build", "Tools/build 'the products'; Tools/link-library .build/release .build/release/libtrireme.so", timeout_seconds=HOUR),
+    *engine(".build/release"),
     Stage("build-suites", "Tools/build 'the suites' --build-tests --explicit-target-dependency-import-check error", Load.COMPUTES,
-          ("build",), timeout_seconds=HOUR),
+          ("build-engine",), timeout_seconds=HOUR),
     Stage("harness", "python3 -B -m unittest discover -s Tests/Runner; Tests/Runner/scripts.sh"),
     *scripts("cluster reads bench", "processes", Load.TIMED),
     *scripts("switched-off paths encryption ending", "networks", Load.TIMED),
     # All tests of a process share a few threads. Beside anything that computes, their tasks would wait until their timeouts.
     Stage("replicas", rf"{FEW_AT_ONCE} {SUITES} --filter '^TriremeTests\.'", Load.ALONE, ("build-suites",), "suites"),
-    Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
+    Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{ENGINE_PARTS}|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
     *scripts("chaos network switch daemons faults strangers sites", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
              "recover returning replacing shards moves comparing contained c-library operable container simulator", "processes"),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),
-    Stage("models", f"{SUITES} --filter '{MODELS}' --skip '{SWEEPS}'", Load.COMPUTES, ("build-suites",), "suites"),
     Stage("lint", "make lint mutants-check", Load.COMPUTES),
     Stage("docs", "Tests/links-in-docs.py && Tests/names-in-docs.py", Load.COMPUTES, ("build",)),
     Stage("bench-types", "Tests/small-bench-types", Load.COMPUTES, ("build",)),
-    Stage("seeds", ".build/release/trireme simulate --mix all --seed 201 --seeds 10", Load.COMPUTES, ("build",)),
 ]
 
 LONG: list[Stage] = [
     slow("upgrade", "Tests/EndToEnd/upgrade.sh", "build"),
-    # Only from this release does the cluster version rise.
     slow("older-upgrade", "Tests/EndToEnd/upgrade.sh 91547c5", "build"),
     slow("lossy-upgrade", "Tests/EndToEnd/switch.sh 44b896a4", "build"),
     slow("upgrade-shards", "Tests/EndToEnd/upgrade-shards.sh", "build"),

@@ -3,6 +3,7 @@
 import contextlib
 import io
 import os
+import subprocess
 import tempfile
 import unittest
 from pathlib import Path
@@ -10,7 +11,7 @@ from pathlib import Path
 from main import report, select
 from scheduler import has_room
 from stage import Load, Outcome, Stage, read_outcome
-from stages import LONG, REGULAR
+from stages import ENGINE_ALONE, LONG, REGULAR
 
 
 def run(*stages: Stage, allows_skips: bool = True) -> tuple[int, list[str]]:
@@ -27,6 +28,28 @@ class RunnerTests(unittest.TestCase):
 
     def test_a_stage_that_hangs_fails_even_if_it_ends_well(self) -> None:
         self.assertEqual(run(Stage("a", "trap 'exit 0' TERM; sleep 600 & wait", timeout_seconds=0.3))[0], 1)
+
+    def test_waiting_for_a_cpu_is_no_hang_but_spinning_is(self) -> None:
+        pinned = f"taskset -c {min(os.sched_getaffinity(0))}"
+        spin = f"{pinned} bash -c 'while ((SECONDS < 5)); do :; done'"
+        with subprocess.Popen(spin, shell=True):
+            self.assertEqual(run(Stage("a", spin, Load.COMPUTES, timeout_seconds=3))[0], 0)
+        self.assertEqual(run(Stage("a", "while :; do :; done", timeout_seconds=0.3))[0], 1)
+
+    def test_the_whole_run_begins_with_the_stages_of_the_engine(self) -> None:
+        names = [stage.name for stage in select(["engine"], ENGINE_ALONE)]
+        self.assertEqual(names, [stage.name for stage in REGULAR[:len(ENGINE_ALONE)]])
+
+    def test_a_new_machine_gets_the_browser(self) -> None:
+        # Nothing is installed, and apt knows no package before its first update.
+        tools = {"dpkg-query": "false", "id": "echo 0", "apt-cache": 'test -e "$CALLS"', "apt-get": 'echo "$@" >>"$CALLS"'}
+        with tempfile.TemporaryDirectory() as folder:
+            for name, body in tools.items():
+                Path(folder, name).write_text(f"#!/bin/sh\n{body}\n")
+                Path(folder, name).chmod(0o755)
+            environment = {**os.environ, "PATH": f"{folder}:{os.environ['PATH']}", "CALLS": f"{folder}/calls"}
+            subprocess.run([Path(__file__).resolve().parents[2] / "run", "install", "test"], env=environment, check=True, capture_output=True)
+            self.assertIn("chromium", Path(folder, "calls").read_text())
 
     def test_skips_come_last_and_can_be_forbidden(self) -> None:
         stage = Stage("a", "echo 'SKIPPED: all of it: it needs root'")

@@ -1,5 +1,5 @@
 // swift-tools-version: 6.2
-// A service that listens and a gateway, with their shared types, as docs/coding/clients.md describes them.
+// A service that listens and a gateway, with their shared types, as docs/coding/remote-clients.md describes them.
 import PackageDescription
 
 let package = Package(
