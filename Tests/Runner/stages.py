@@ -23,18 +23,19 @@ def slow(name: str, command: str, *needs: str) -> Stage:
     return Stage(name, command, Load.ALONE, needs, timeout_seconds=3 * HOUR)
 
 
-def engine(folder: str, options: str = "") -> list[Stage]:
-    """The engine's stages, for the build in a folder."""
+def engine_suites(folder: str, options: str, *needs: str) -> list[Stage]:
     suites = f"{folder}/engine.xctest --testing-library swift-testing"
     return [
-        Stage("small-cluster", f"Tests/EndToEnd/small-cluster.sh {folder}/trireme-bench", Load.TIMED, ("build",), "engine processes"),
         # The next build of suites replaces the bundle.
         Stage("build-engine", f"TRIREME_TEST_TARGETS='{ENGINE_TARGETS}' Tools/build 'the suites of the engine' --product triremePackageTests {options}; "
-              f"cp {folder}/triremePackageTests.xctest {folder}/engine.xctest", Load.COMPUTES, ("build",), timeout_seconds=HOUR),
-        Stage("seeds", f"{folder}/trireme-simulator simulate --mix all --seed 201 --seeds 10", Load.COMPUTES, ("build",), "engine"),
-        Stage("engine-parts", f"{suites} --filter '{ENGINE_PARTS}'", Load.TIMED, ("build-engine",), "engine suites"),
+              f"cp {folder}/triremePackageTests.xctest {folder}/engine.xctest", Load.COMPUTES, needs, timeout_seconds=HOUR),
+        Stage("engine-parts", f"{suites} --filter '{ENGINE_PARTS}'", Load.WAITS, ("build-engine",), "engine suites"),
         Stage("models", f"{suites} --filter '{MODELS}' --skip '{SWEEPS}'", Load.COMPUTES, ("build-engine",), "engine suites"),
     ]
+
+
+def small_cluster(folder: str) -> Stage:
+    return Stage("small-cluster", f"Tests/EndToEnd/small-cluster.sh {folder}/trireme-bench", Load.TIMED, ("build",), "engine processes")
 
 
 # Its threads yield to each other, which takes ten times as long on a busy machine.
@@ -43,14 +44,16 @@ SHIM = Stage("shim", "make shim-plain", Load.ALONE, groups="engine")
 # `./run test engine` shares the small build of `./run bench`, which has no BoringSSL and no SwiftNIO. So it leaves out the tests of encryption.
 ENGINE_ALONE: list[Stage] = [
     SHIM,
-    Stage("build", f"for product in trireme-bench trireme-simulator; do Tools/build $product --product $product {SMALL}; done", timeout_seconds=HOUR),
-    *engine(".build/bench/release", SMALL),
+    *engine_suites(".build/bench/release", SMALL),
+    Stage("build", f"Tools/build 'the benchmark' --product trireme-bench {SMALL}", Load.COMPUTES, ("build-engine",), timeout_seconds=HOUR),
+    small_cluster(".build/bench/release"),
 ]
 
 REGULAR: list[Stage] = [
     SHIM,
     Stage("build", "Tools/build 'the products'; Tools/link-library .build/release .build/release/libtrireme.so", timeout_seconds=HOUR),
-    *engine(".build/release"),
+    small_cluster(".build/release"),
+    *engine_suites(".build/release", "", "build"),
     Stage("build-suites", "Tools/build 'the suites' --build-tests --explicit-target-dependency-import-check error", Load.COMPUTES,
           ("build-engine",), timeout_seconds=HOUR),
     Stage("harness", "python3 -B -m unittest discover -s Tests/Runner; Tests/Runner/scripts.sh"),
@@ -66,6 +69,7 @@ REGULAR: list[Stage] = [
     Stage("lint", "make lint mutants-check", Load.COMPUTES),
     Stage("docs", "Tests/links-in-docs.py && Tests/names-in-docs.py", Load.COMPUTES, ("build",)),
     Stage("bench-types", "Tests/small-bench-types", Load.COMPUTES, ("build",)),
+    Stage("seeds", ".build/release/trireme simulate --mix all --seed 201 --seeds 10", Load.COMPUTES, ("build",)),
 ]
 
 LONG: list[Stage] = [

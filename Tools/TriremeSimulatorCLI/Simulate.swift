@@ -85,8 +85,8 @@ struct Simulate: ParsableCommand {
     @Option(help: ArgumentHelp("Seeds that once failed: replayed; a soak adds to it.", valueName: "file"))
     var corpus: String?
 
-    private static let mixNames: String = Mix.available.map(\.rawValue).joined(separator: ", ") + ", or all"
-    private var mixes: [Mix]? { mix.map { name in Mix.available.filter { name == "all" || name == $0.rawValue } } }
+    private static let mixNames: String = Mix.allCases.map(\.rawValue).joined(separator: ", ") + ", or all"
+    private var mixes: [Mix]? { mix.map { name in Mix.allCases.filter { name == "all" || name == $0.rawValue } } }
 
     func validate() throws {
         if let seeds, seeds < 1 { throw ValidationError("--seeds is \(seeds); 1 or more are needed") }
@@ -155,7 +155,7 @@ struct Simulate: ParsableCommand {
 
     private func runSoak(seconds: Double) throws -> Int32 {
         let soak = Soak(
-            seconds: seconds, mixes: mixes ?? Mix.available,
+            seconds: seconds, mixes: mixes ?? Mix.allCases,
             firstSeed: seed ?? UInt64(UInt32.random(in: 1 ... .max)),
             jobs: threads, corpus: corpus)
         return try soak.run(write: { Terminal.say($0) })

@@ -103,7 +103,9 @@ extension Scenario {
             s.changes?.hasWitnesses = false
             // A replica that they end would lose its data unasked.
             s.faults.removeAll { [.memoryFlip, .ioError, .shortWrite, .diskFull].contains($0) }
-        case 2: s.encryption = .require
+        #if Encryption
+            case 2: s.encryption = .require
+        #endif
         default: break
         }
         s.changes?.losesNeededDisks = true

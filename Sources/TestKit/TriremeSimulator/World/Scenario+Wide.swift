@@ -258,14 +258,3 @@ extension Scenario {
         return s
     }
 }
-
-extension Mix {
-    /// The mixes that this build can run.
-    package static var available: [Mix] {
-        #if Encryption
-            allCases
-        #else
-            allCases.filter { $0 != .encrypted }
-        #endif
-    }
-}
