@@ -16,7 +16,7 @@ extension Status {
             do {
                 lines =
                     switch try source.read() {
-                    case .replicas(let pages): rates.lines(pages)
+                    case .replicas(let pages): rates.lines(pages, isBrief: isBrief)
                     case .hosts(let hosts, _): hosts.flatMap { rates.lines($0) + [""] }.dropLast()
                     }
                 hasAnswered = true
@@ -41,9 +41,9 @@ extension Status {
     private struct Rates {
         private var earlier: [String: (executed: UInt64, reads: UInt64)] = [:]
 
-        mutating func lines(_ pages: [StatusPage]) -> [String] {
+        mutating func lines(_ pages: [StatusPage], isBrief: Bool) -> [String] {
             guard !pages.isEmpty else { return ["no replica has run here yet"] }
-            var lines = Status.reportLines(pages) + pages.flatMap(\.warnings)
+            var lines = (isBrief ? Status.briefLines(pages) : Status.reportLines(pages)) + pages.flatMap(\.warnings)
             for page in pages {
                 guard let rise = rise(of: page.subject, page["executedCommands"], page["readsAnswered"]), page.isLive
                 else { continue }

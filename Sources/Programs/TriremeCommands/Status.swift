@@ -26,7 +26,7 @@ struct Status: ParsableCommand {
     var directory = ""
     @Flag(help: "Say what each counter means.")
     var explain = false
-    @Flag(help: "Show the counters on a terminal too.")
+    @Flag(help: "Show all details and the counters on a terminal too.")
     var verbose: Bool = false
     @Flag(help: "Print JSON.")
     var json = false
@@ -84,6 +84,7 @@ struct Status: ParsableCommand {
             Terminal.say((isCluster ? .array(all) : all[0]).text)
         } else {
             Terminal.say(hosts.map { $0.lines.joined(separator: "\n") }.joined(separator: "\n\n"))
+            if Terminal.isInteractive, !ready { Terminal.say("\n--shard N shows the details of one shard") }
         }
         return hosts.allSatisfy(\.isReady)
     }
@@ -94,9 +95,9 @@ struct Status: ParsableCommand {
         } else if json {
             let all = pages.map { JSON.object($0.json) }
             Terminal.say((all.count == 1 && pages[0].name == nil ? all[0] : .array(all)).text)
-        } else if Terminal.isInteractive, !verbose, !pages.isEmpty, pages.allSatisfy({ $0.report != nil }) {
-            for line in Self.reportLines(pages) + pages.flatMap(\.warnings) { Terminal.say(line) }
-            Terminal.say("\n--verbose adds the counters")
+        } else if isBrief, !pages.isEmpty, pages.allSatisfy({ $0.report != nil }) {
+            for line in Self.briefLines(pages) + pages.flatMap(\.warnings) { Terminal.say(line) }
+            Terminal.say("\n--verbose adds details and counters")
         } else {
             for line in Self.reportLines(pages) + [""] { Terminal.say(line) }
             for line in Self.lines(pages) { Terminal.say(line) }
@@ -114,6 +115,16 @@ struct Status: ParsableCommand {
             .map { try StatusPage(name: "\($0)", path: "\(directory)/\($0)") }
     }
 
+    var isBrief: Bool { Terminal.isInteractive && !verbose }
+    /// A cluster gets one table of its members, so that all verdicts fit on the screen.
+    static func briefLines(_ pages: [StatusPage]) -> [String] {
+        let first = pages.firstIndex { $0.report.map(ReportText.isCurrent) == true }
+        return pages.enumerated().flatMap { place, page in
+            let notes = place == first ? page.storeLines + page.accessLines : page.storeWarnings + page.accessWarnings
+            return (page.report.map { ReportText.briefLines(page.subject, $0, hasTable: place == first) } ?? [])
+                + notes.map { "  " + $0 }
+        }
+    }
     static func reportLines(_ pages: [StatusPage]) -> [String] {
         pages.flatMap { page in
             guard let report = page.report else { return [String]() }

@@ -9,11 +9,8 @@ package enum ReportText {
     /// - Parameter name: how the sentence begins, such as "replica 0".
     package static func lines(_ name: String, _ report: ReplicaReport) -> [String] {
         var lines = [headline(name, report)]
-        guard report.readiness != .ended, report.readiness != .starting, !report.isUnresponsive else { return lines }
-        let rows =
-            [["replica", "heard", "behind", "reached by", "round trip", "disk", "clock", "state", "level", "role"]]
-            + report.ids.map { row($0, report.members[$0], isMe: $0 == report.me) }
-        lines += Format.table(rows).map { "  " + $0 }
+        guard isCurrent(report) else { return lines }
+        lines += table(report)
         lines.append("  " + report.waySentence)
         if report.ordering != .unknown, report.sequencer != nil {
             lines.append("  the ordering is \(report.ordering) at present")
@@ -24,6 +21,35 @@ package enum ReportText {
         lines += schema(report).map { "  " + $0 }
         if let obstacle = compressionObstacle(report) { lines.append("  compression is not in force: " + obstacle) }
         return lines
+    }
+
+    /// For a terminal: the verdict, and what a person has to act upon or wait for.
+    package static func briefLines(_ name: String, _ report: ReplicaReport, hasTable: Bool) -> [String] {
+        guard isCurrent(report) else { return [headline(name, report)] }
+        var notes =
+            report.ids.filter { !report.members[$0].isHeard }.map { "replica \($0) is not heard" } + troubles(report)
+        if hasTable {
+            let ordering =
+                report.ordering != .unknown && report.sequencer != nil
+                ? ["the ordering is \(report.ordering) at present"] : []
+            notes =
+                [report.waySentence] + ordering + KeyAdvice.lines(report) + [versions(report)] + schema(report) + notes
+            if let obstacle = compressionObstacle(report) { notes.append("compression is not in force: " + obstacle) }
+        }
+        return [headline(name, report)] + (hasTable ? table(report, without: ["reached by", "clock", "level"]) : [])
+            + notes.map { "  " + $0 }
+    }
+
+    /// Whether the report says how the members look now.
+    package static func isCurrent(_ report: ReplicaReport) -> Bool {
+        report.readiness != .ended && report.readiness != .starting && !report.isUnresponsive
+    }
+    private static func table(_ report: ReplicaReport, without omitted: Set<String> = []) -> [String] {
+        let head = [
+            "replica", "heard", "behind", "reached by", "round trip", "disk", "clock", "state", "level", "role",
+        ]
+        let rows = [head] + report.ids.map { row($0, report.members[$0], isMe: $0 == report.me) }
+        return Format.table(rows.map { zip(head, $0).filter { !omitted.contains($0.0) }.map(\.1) }).map { "  " + $0 }
     }
 
     package static func headline(_ name: String, _ report: ReplicaReport) -> String {

@@ -53,7 +53,7 @@ extension StatusPage {
         return damageWarnings + (stranger.map { [$0] } ?? [])
     }
 
-    var storeWarnings: [String] { (store?.warnings ?? []).map(\.printable) }
+    package var storeWarnings: [String] { (store?.warnings ?? []).map(\.printable) }
     package var storeLines: [String] { (store.map { [$0.summary] } ?? []) + storeWarnings }
     package var accessWarnings: [String] { (access?.warnings ?? []).map { "access: \($0.printable)" } }
     package var accessLines: [String] { (access.map { [$0.summary.printable] } ?? []) + accessWarnings }
