@@ -38,6 +38,11 @@ crash_in_read() {
     serve "$victim" open
     all_ready
 }
+# The replica that returns from the long read must not go on to the crashing one.
+crash_behind_long_read() {
+    crash_in_read long
+    all_count 'commands 0, timers 0, sessions 0'
+}
 has_counts() { [ "$(./service counts "127.0.0.1:$((BASE_PORT + $1))")" = "$2" ]; }
 all_count() { for i in 0 1 2; do eventually 30 has_counts "$i" "$1" || die "replica $i does not have $1"; done; }
 trap_and_fix() { # trap_and_fix COMMAND CALL
@@ -50,12 +55,14 @@ trap_and_fix() { # trap_and_fix COMMAND CALL
 }
 
 export ROUTED=1
-found ', "partitions": 2, "onDivergence": "refuse"'
-for read in route null; do crash_in_read "$read"; done
+found ', "partitions": 2, "execution": "split", "onDivergence": "refuse"'
+for read in route null slow; do crash_in_read "$read"; done
+crash_behind_long_read
 end_all
 unset ROUTED
 found ''
 for read in abort deep exit slow killed; do crash_in_read "$read"; done
+crash_behind_long_read
 
 trap_and_fix timer 'a timer'
 all_count 'commands 1, timers 1, sessions 0'
@@ -76,10 +83,10 @@ eventually 60 takes_writes 0 || die "a replica whose log is blocked does not ser
 [ "$(timeout 20 redis-cli -p "$BASE_PORT" flushall)" = OK ] && takes_writes 0 || die "a log line holds clients up"
 says 'the ordering is classic' "$TRIREME" status "$DIR/0"
 says 'the ordering is classic' on_terminal "$TRIREME" status "$DIR/0"
-[ "$(on_terminal "$TRIREME" status "$DIR/0" | wc -l)" -lt 24 ] || die "the status does not fit a terminal"
+[ "$(on_terminal "$TRIREME" status "$DIR" | fold -w 80 | wc -l)" -lt 24 ] || die "the status of a cluster does not fit a terminal"
 says stateHash on_terminal "$TRIREME" status --verbose "$DIR/0"
 kill -TERM "${PIDS[0]}"
 rm "$DIR/1/log/00000005.segment"
 eventually 30 has_ended 0 && wait "${PIDS[0]}" || die "SIGTERM does not end a replica whose log is blocked"
 eventually 30 has_ended 1 && grep -q '5.segment was deleted' "$WORK/replica-1.log" || die "a replica goes on with a deleted file"
-say "contained: seven crashing reads ended one replica each, two traps cost no command, a blocked log stopped nothing, and a deleted file ended its replica"
+say "contained: ten crashing reads ended one replica each, two traps cost no command, a blocked log stopped nothing, and a deleted file ended its replica"

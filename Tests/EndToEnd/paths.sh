@@ -49,7 +49,7 @@ ip netns exec "${PREFIX}n3" nft 'table ip narrow { chain in { type filter hook i
 names() { [[ $("$TRIREME" status --ready "$WORK/$1") == *"between replica $2 and this replica carries short datagrams"* ]]; }
 eventually 60 names 1 2 && eventually 60 names 3 1 || die "paths: a host does not notice that host 3 gets only short datagrams"
 for host in 1 3; do
-    refuses 'only short datagrams' "$TRIREME" member ok-to-stop 0 --data "$WORK/$host"
+    (cd "$WORK" && refuses 'only short datagrams' "$TRIREME" member ok-to-stop 0 --data "$WORK/$host")
 done
 ip netns exec "${PREFIX}n3" nft delete table ip narrow
 eventually 30 "$TRIREME" member ok-to-stop 0 --data "$WORK/1" >/dev/null || die "paths: the member does not count again"

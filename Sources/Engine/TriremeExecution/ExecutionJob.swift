@@ -30,8 +30,8 @@ struct ExecutionJob {
     /// A client waits for its replies, or a session keeps them.
     var isWanted = false
     var excess: ReplyExcess = .charge(shortBytes: ReplyBudget.shortBytes)
-    /// See ``ReadBatch/isRemote``.
-    var isRemote: Bool = false
+    var remote: ReadBatch.Remote?
+    var isRemote: Bool { remote != nil }
     /// Whether the cluster version has timers.
     var firesTimers = false
     /// Whether the cluster version has holds.
@@ -77,6 +77,14 @@ struct ExecutionJob {
             done += taken
         } while done < count
         note?.pointee.bytes = nil
+    }
+
+    /// Whether the client of this one remote read has left. Routing must not ask, since all workers need the same routes.
+    @inline(__always)
+    func isWithdrawn(_ read: borrowing CommandBatch) -> Bool {
+        guard let remote else { return false }
+        let number = remote.firstNumber + UInt64(read.origins.index(of: 0))
+        return remote.withdrawn._withUnsafeGuaranteedRef { $0.contains(number) }
     }
 
     private var moment: Moment { Moment(timestamp: timestamp, slot: slot, index: origins.firstIndex, version: version) }

@@ -142,7 +142,9 @@ final class PartitionWorker {
         job.pointee.forEachCall(bytes, count: count, origins: origins, record) { batch in
             replies.pointee.beginBatch(count: batch.count, isWanted: job.pointee.isWanted, excess: job.pointee.excess)
             if job.pointee.isReads {
-                crew.state.machines[partition].answer(queries: batch, replies: &replies.pointee)
+                if !job.pointee.isWithdrawn(batch) {
+                    crew.state.machines[partition].answer(queries: batch, replies: &replies.pointee)
+                }
             } else {
                 crew.state.machines[partition].apply(batch, replies: &replies.pointee)
             }
@@ -260,7 +262,9 @@ final class PartitionWorker {
         job.pointee.forEachCall(run.bytes, count: run.count, origins: run.origins, record) { batch in
             replies.pointee.beginBatch(count: batch.count, isWanted: job.pointee.isWanted, excess: job.pointee.excess)
             if job.pointee.isReads {
-                crew.state.router!.answer(batch, from: crew.state.machines, replies: &replies.pointee)
+                if !job.pointee.isWithdrawn(batch) {
+                    crew.state.router!.answer(batch, from: crew.state.machines, replies: &replies.pointee)
+                }
             } else {
                 crew.state.router!.apply(batch, to: crew.state.machines, replies: &replies.pointee)
             }

@@ -189,7 +189,7 @@ package final class StateMachineHost: Application {
         var job = ExecutionJob(
             work: .reads, payload: reads.payload, count: reads.count, call: call, timestamp: reads.timestamp,
             version: version, isOwn: true, isWanted: true)
-        job.isRemote = reads.isRemote
+        job.remote = reads.remote
         if reads.mayPostpone { job.excess = .postpone }
         if let crew {
             self.answers = answers
@@ -204,7 +204,7 @@ package final class StateMachineHost: Application {
         record.enter(call)
         job.forEachCall(reads.payload, count: reads.count, origins: job.origins, record) { queries in
             replies.beginBatch(count: queries.count, isWanted: true, excess: job.excess)
-            state.machines[0].answer(queries: queries, replies: &replies)
+            if !job.isWithdrawn(queries) { state.machines[0].answer(queries: queries, replies: &replies) }
             replies.check(rules, slot: reads.slot)
             if job.isRemote { replies.finishAll() }
             _ = replies.endBatch()

@@ -5,7 +5,7 @@ import TriremeConfiguration
 package struct FatalRead: Equatable, Sendable {
     package static let error: TriremeError = TriremeError(
         .stateMachine,
-        "a replica has crashed or stalled in this read, so it goes to no other one: find the cause before you send it again"
+        "a replica has crashed or stalled in this read, so it goes to no other one: fix it, or raise the silence timeout if it is only slow"
     )
 
     let length: Int

@@ -30,6 +30,9 @@ struct Bulletin {
         readWatch = LongReadWatch(host.calls)
     }
 
+    /// Whether the state machine may be in a read that will turn out to be bad.
+    var isInDoubt: Bool { health == .stuck || health == .ready && !longReads.isEmpty }
+
     func begin() { host.announce(clientAddress: address) }
 
     /// Any thread.

@@ -16,6 +16,7 @@ final class Connection {
     }
 
     private static let goodbyeDelayMaximum: UInt64 = 1_000_000_000
+    private static let doubtDelayMaximum: UInt64 = 4_000_000_000
 
     let id: UInt64
     let peer: HostPort
@@ -120,6 +121,7 @@ final class Connection {
 
     // MARK: Requests
 
+    var hasReadsInFlight: Bool { (0..<RequestQueue.commands.index).contains { inFlight[$0] > 0 } }
     var hasOutputRoom: Bool { stream.output.count < limits.outputBytes }
 
     /// How many more requests of a queue it may submit now.
@@ -146,6 +148,12 @@ final class Connection {
     /// A replica that stops still answers the commands in flight, and one that is cut off its local reads.
     func sayGoodbyeIfDue(_ bulletin: Bulletin) {
         guard let goodbye else { return }
+        // A refused read may still be running. Its client has to hear how that ends, and leaves by itself if it does not.
+        if bulletin.isInDoubt, version >= ClientProtocol.fatalReadVersion, abandoned.contains(where: \.isRead),
+            monotonicNanoseconds() < goodbye.latest + Self.doubtDelayMaximum
+        {
+            return
+        }
         let owes = RequestQueue.allCases.contains { answers($0) && $0 != .keepAlive && inFlight[$0.index] > 0 }
         if !owes || monotonicNanoseconds() >= goodbye.latest {
             dismiss(TriremeError(.unavailable, bulletin.reason(for: goodbye.error)))

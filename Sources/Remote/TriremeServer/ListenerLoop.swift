@@ -71,13 +71,13 @@ final class ListenerLoop: @unchecked Sendable {
             }
             serveTouched()
         }
-        (socket, signpost) = (nil, nil)
+        socket = nil
         for connection in connections.values {
             connection.dismiss(TriremeError(.unavailable, "it has stopped serving clients"))
             try? connection.stream.flush()
             close(connection)
         }
-        (touched, held) = ([], [])
+        (touched, held, signpost) = ([], [], nil)
         mailbox.close()
     }
 
@@ -268,7 +268,9 @@ final class ListenerLoop: @unchecked Sendable {
         let unsent = connection.unsentBytes
         outputBytes += unsent - exchange(&connection.countedOutput, with: unsent)
         let reads = !connection.isHeld && connection.stage != .checking
-        let events = (reads ? EPOLLIN.rawValue : 0) | (stream.isBlocked ? EPOLLOUT.rawValue : 0)
+        // The reads of a held connection must be withdrawn as soon as its client leaves.
+        let input = reads ? EPOLLIN.rawValue : connection.hasReadsInFlight ? EPOLLRDHUP.rawValue : 0
+        let events = input | (stream.isBlocked ? EPOLLOUT.rawValue : 0)
         if exchange(&connection.events, with: events) != events {
             watch(EPOLL_CTL_MOD, stream.descriptor, id: connection.id, events)
         }
@@ -314,6 +316,7 @@ final class ListenerLoop: @unchecked Sendable {
         guard connections.removeValue(forKey: connection.id) != nil else { return }
         watch(EPOLL_CTL_DEL, connection.stream.descriptor, id: connection.id, 0)
         connection.enter(.closed)
+        served?.requests?.withdrawReads(of: connection)
         // Its requests in flight still refer to it.
         connection.stream.close()
         reception.forget(connection)

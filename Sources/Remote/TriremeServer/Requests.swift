@@ -31,6 +31,11 @@ final class Requests {
         for reader in readers where takesAnswers { reader.deliver(body) }
     }
 
+    /// Call it when a connection has stopped answering.
+    func withdrawReads(of connection: Connection) {
+        for (index, reader) in readers.enumerated() where connection.inFlight[index] > 0 { reader.withdrawOrphans() }
+    }
+
     /// Returns whether the message is done. Otherwise call it again when there may be room.
     func take(_ message: ClientMessage, from connection: Connection) throws(Malformed) -> Bool {
         let cluster = commands.client.cluster

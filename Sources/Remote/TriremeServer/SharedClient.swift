@@ -31,6 +31,18 @@ final class SharedClient {
         }
     }
 
+    /// Keeps the replica from beginning the reads that no connection waits for. This client has only reads.
+    func withdrawOrphans() {
+        var (places, next) = ([Range<Int>](), 0)
+        for index in 0..<tickets.count {
+            let ticket = tickets[index]
+            if !ticket.connection.answers(ticket.queue) { places.append(next..<next + ticket.count) }
+            next += ticket.count
+        }
+        precondition(next == client.outstanding, "a read has no ticket")
+        client.withdrawReads(at: places)
+    }
+
     /// A buffer comes free with every batch, so the reactor reports that only while somebody waits. Returns whether that has changed.
     func want(buffers: Bool) -> Bool {
         guard exchange(&wantsBuffers, with: buffers) != buffers else { return false }

@@ -1,5 +1,5 @@
 // A service that crashes in a read, in a timer or at the end of a session, and its client (Tests/EndToEnd/contained.sh).
-//   serve FILE ID DIRECTORY ADDRESS format|open     read ADDRESSES abort|null|deep|route|slow|exit|killed
+//   serve FILE ID DIRECTORY ADDRESS format|open     read ADDRESSES abort|null|deep|route|slow|exit|killed|long
 //   submit ADDRESSES timer|session     counts ADDRESSES
 #include <signal.h>
 #include <stdio.h>
@@ -62,6 +62,7 @@ static void query(const void *state, const trireme_batch *reads, trireme_effects
         if (is(reads->commands[i], "slow") && !sleep(5)) abort();
         // As the kernel ends a process that has filled the memory.
         if (is(reads->commands[i], "killed") && !sleep(1)) raise(SIGKILL);
+        if (is(reads->commands[i], "long")) sleep(4);
         if (is(reads->commands[i], "nap")) usleep(400000);
         if (is(reads->commands[i], "deep")) deep("x");
     }
@@ -122,13 +123,15 @@ int main(int count, char **words) {
         snprintf(texts[i], sizeof texts[i], "%d", i);
         // The replica counts as stuck before it comes to the slow read.
         if (!strcmp(words[3], "slow") && i < 4) strcpy(texts[i], "nap");
+        // The client gives up the long read, and leaves a crashing one behind it in the same partition.
+        if (!strcmp(words[3], "long") && i == BAD + 1) strcpy(texts[i], "null");
         const char *text = i == BAD ? words[3] : texts[i];
         reads[i] = (trireme_query){.size = sizeof *reads, .data = text, .length = strlen(text), .tag = (uint64_t)i};
     }
     check(trireme_read(client, reads, READS, NULL, &error));
     for (uint64_t i = 0; i < READS; i++) {
         trireme_completion done = next(client);
-        if (done.tag == i && (i == BAD ? done.code == TRIREME_STATE_MACHINE : !done.code && is((trireme_bytes){done.data, done.length}, texts[i]))) continue;
+        if (done.tag == i && (i == BAD || !strcmp(texts[i], "null") ? done.code == TRIREME_STATE_MACHINE : !done.code && is((trireme_bytes){done.data, done.length}, texts[i]))) continue;
         fprintf(stderr, "outcome %d has the tag %d and the code %s\n", (int)i, (int)done.tag, trireme_code_name(done.code));
         return 1;
     }

@@ -60,6 +60,8 @@ extension Client {
         }
     }
 
+    package func withdrawReads(at places: [Range<Int>]) { base.withdrawReads(at: places) }
+
     /// As ``collect(limit:waitingAtMost:_:)``, and with the position of each command and read that has a reply.
     @discardableResult @inlinable @inline(__always)
     public mutating func collectWithPositions(

@@ -39,7 +39,7 @@ public enum Alarm: Hashable, Sendable {
                 + "every host. Move the other members' directories aside, and start those once with --join"
         case .fault(let member) where report.members[member].fault == .narrowPath:
             return
-                "network: the path between \(Self.name(member, report)) and this replica carries short datagrams, but none of 1,280 bytes, which batches need; check the MTU and the firewall of both"
+                "network: the path between \(Self.name(member, report)) and this replica carries short datagrams, but none of 1,280 bytes, so batches may not arrive; check the MTU and the firewall of both"
         case .fault(let member):
             return report.members[member].fault == .unsentBatches
                 ? "network: the batches of \(Self.name(member, report)) reach no other member, so its clients wait; check its link, its MTU and its firewall"

@@ -119,6 +119,15 @@ public struct PortClient {
         port.refusal ?? (port.envelopes.state == .refused ? .noEnvelopes : nil)
     }
 
+    /// These remote reads get an empty answer, unless they have begun. Each call names all of them again.
+    ///
+    /// - Parameter places: in rising order. 0 is the oldest read without an outcome.
+    public func withdrawReads(at places: [Range<Int>]) {
+        let oldest = readTags.nextNumber - UInt64(readTags.count)
+        port.reads.withdrawn?.replace(
+            with: places.map { oldest + UInt64($0.lowerBound)..<oldest + UInt64($0.upperBound) })
+    }
+
     /// Copies a read that fits into a batch. Returns why it was not taken; else its tag comes back with its outcome.
     ///
     /// A replica that refuses commands may still answer reads, so the reactor decides about each.

@@ -9,8 +9,14 @@ public struct ReadBatch {
     public var timestamp: UInt64
     /// Whether the reads can be asked again, so that their answers need not all be stored.
     public var mayPostpone: Bool = false
-    /// Whether their clients would take them to another replica if this one crashed.
-    public var isRemote: Bool = false
+    /// Set where their clients would take them to another replica if this one crashed.
+    public var remote: Remote?
+
+    public struct Remote {
+        /// It lasts as long as the payload.
+        public let withdrawn: Unmanaged<WithdrawnReads>
+        public let firstNumber: UInt64
+    }
 }
 
 /// Takes the answers to read batches, in the order in which these were handed over. Called on the reactor's thread.

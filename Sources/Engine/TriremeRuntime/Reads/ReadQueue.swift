@@ -32,8 +32,8 @@ public final class ReadQueue: @unchecked Sendable {
 
     let ring = ReadRing()
     let precedes: Precedence
-    /// See ``ReadBatch/isRemote``.
-    let isRemote: Bool
+    /// `nil` unless the reads come from remote clients.
+    let withdrawn: WithdrawnReads?
     /// Most reads of the next run: about as many as fit into ``ReplyBudget/freeBytes``.
     @exclusivity(unchecked) private var runLimit: Int = ReadQueue.runMaximum
     /// Reads could run, and wait for room while batches pass them.
@@ -65,7 +65,7 @@ public final class ReadQueue: @unchecked Sendable {
 
     /// - Parameter windowBatches: own batches in flight at most. Each may have an arrival of its own.
     public init(windowBatches: Int, precedes: Precedence = .allCommands, isRemote: Bool = false) {
-        (self.precedes, self.isRemote) = (precedes, isRemote)
+        (self.precedes, withdrawn) = (precedes, isRemote ? WithdrawnReads() : nil)
         capacity = 2 * (windowBatches + Self.timedArrivals)
         arrivals = .allocate(capacity: capacity)
         arrivals.initialize(repeating: Arrival(), count: capacity)
@@ -174,6 +174,7 @@ public final class ReadQueue: @unchecked Sendable {
     func skip(before limit: UInt64, now: UInt64, times: TimeBuckets) -> Range<UInt64> {
         precondition(!isRunning, "a refusal would overtake an answer")
         let numbers = take(before: limit).numbers
+        withdrawn?.noteRefused(before: numbers.upperBound)
         if stale > 0 { stale += 1 }
         finish(at: next, now: now, times: times)
         return numbers

@@ -301,7 +301,8 @@ final class Reads: AnswerSink {
         application.answer(
             ReadBatch(
                 payload: bytes, count: numbers.count, slot: surroundings.slot, timestamp: surroundings.timestamp,
-                mayPostpone: mayPostpone, isRemote: queue.isRemote),
+                mayPostpone: mayPostpone,
+                remote: queue.withdrawn.map { .init(withdrawn: .passUnretained($0), firstNumber: numbers.lowerBound) }),
             to: self)
     }
 

@@ -9,7 +9,6 @@ package struct SuspectReads {
     /// Named right before the last status, each with the time of the first status that had it.
     private var running: [(read: FatalRead, since: UInt64)] = []
     private var statusAt: UInt64 = 0
-    private var hasSaidGoodbye: Bool = false
 
     package init() {}
 
@@ -23,12 +22,11 @@ package struct SuspectReads {
         statusAt = now
         return !former.elementsEqual(running) { $0.read == $1.read }
     }
-    package mutating func noteGoodbye() { hasSaidGoodbye = true }
+    /// After an orderly goodbye a slow read goes to the next replica, like any other.
+    package mutating func noteGoodbye() { running = [] }
 
-    /// A read that is only slow goes to the next replica after a goodbye or a partition, like any other.
-    ///
     /// - Parameter stall: a read that the replica has named for so many nanoseconds has stalled it.
     package func fatal(isBroken: Bool, stall: UInt64) -> [FatalRead] {
-        named + running.filter { isBroken && !hasSaidGoodbye || statusAt - $0.since >= stall }.map(\.read)
+        named + running.filter { isBroken || statusAt - $0.since >= stall }.map(\.read)
     }
 }

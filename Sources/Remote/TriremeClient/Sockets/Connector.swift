@@ -202,7 +202,7 @@ final class Connector {
         case .schemas(let found) where settings.asksForSchema: toldSchema = found.last
         case .schemas(let found): try schemas?.take(found)
         case .goodbye(let error):
-            link.suspects.noteGoodbye()
+            if link.health != .stuck { link.suspects.noteGoodbye() }
             throw error
         case .fatalRead(let read): link.suspects.note(read)
         case .subscriptionEnded(let id, let error) where error.code == .trimmed:
@@ -267,7 +267,7 @@ final class Connector {
     }
 
     private func leave(_ error: TriremeError) {
-        if let link, link.health == .stuck || link.suspects.hasLongRead && !link.isBroken {
+        if let link, link.health == .stuck || link.wasStuck || link.suspects.hasLongRead && !link.isBroken {
             conversation.noteStuckReplica()
         }
         if link?.health == .ready, link?.isBroken == true { conversation.noteLostReplica() }

@@ -14,6 +14,8 @@ final class Link {
     var cluster: ClusterID?
     var clock: ReplicaClock = ReplicaClock()
     var health: ReplicaHealth = .ready
+    /// Whether it has been stuck while reads were in flight. It may refuse those and recover, but they could stall the next replica too.
+    private(set) var wasStuck: Bool = false
     var suspects: SuspectReads = SuspectReads()
     /// Whether the other end has closed or reset the connection.
     private(set) var isBroken: Bool = false
@@ -85,10 +87,13 @@ final class Link {
         return try ReplicaMessage(kind: frame.kind, body: body)
     }
 
-    /// A stuck replica that gets from one long read to the next is not left yet. It may still come to one that hangs, and has to name that.
+    /// A replica that gets from one long read to the next is not left. It may be about to begin a bad one, which would then run at two replicas.
     func noteStatus(_ health: ReplicaHealth, hasReadsInFlight: Bool) {
         self.health = health
-        if suspects.noteStatus(now: monotonicNanoseconds()), health == .stuck, hasReadsInFlight { spans.unready = 0 }
+        wasStuck = hasReadsInFlight && (wasStuck || health == .stuck)
+        if suspects.noteStatus(now: monotonicNanoseconds()), hasReadsInFlight, health != .notReady {
+            (spans.unready, spans.stalled) = (0, 0)
+        }
     }
 
     /// Adds time, and throws if the client should try another replica.
