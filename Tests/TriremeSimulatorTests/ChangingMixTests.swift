@@ -8,10 +8,19 @@ import TriremeSimulator
         let summary = SimulatorCommand.simulate(
             seeds: 40, firstSeed: 1, jobs: 2, keepGoing: true, scenario: Mix.changing.scenario(seed:))
         #expect(summary.violations == [])
-        for (name, count) in Situations.ofChanges where name != "paced turns" {
+        for (name, count) in Situations.ofChanges where !["paced turns", "removed beside a successor"].contains(name) {
             #expect(summary.situations[keyPath: count] > 0, "\(name)")
         }
         #expect(summary.situations.reads.acrossEpochs > 0 && summary.situations.sessions.executed > 0)
+    }
+
+    /// About one seed in a hundred meets this, so the search begins at one that does.
+    @Test func aRemovedMemberRunsBesideItsSuccessor() throws {
+        let count = try #require(Situations.ofChanges.first { $0.0 == "removed beside a successor" }).1
+        let runs = (213...1_000).lazy.map {
+            World(Mix.changing.scenario(seed: $0), factory: EngineParticipant.maker()).run()
+        }
+        #expect(try #require(runs.first { $0.situations[keyPath: count] > 0 }).violation == nil)
     }
 
     @Test func slowLinksPaceTheSenders() throws {
