@@ -151,7 +151,7 @@ import TriremeMetrics
             let balance = try await replica.submit(.book(account: 7, amount: 100), timeout: .milliseconds(500))
             print("new balance:", balance)
         } catch let error where error.code == .outcomeUnknown {
-            print("ask for the balance before you try again: \(error)")
+            print("it may be booked, so retry only with a session: \(error)")
         } catch {
             print("not executed: \(error)")
         }
