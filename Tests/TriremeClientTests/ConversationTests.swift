@@ -407,6 +407,7 @@ private final class World {
         #expect(movesOn(to: first, at: 0) && fatal().isEmpty && fatal(isBroken: true) == [first])
         #expect(!movesOn(to: first, at: 500) && fatal() == [first])
         #expect(movesOn(to: second, at: 600) && fatal().isEmpty)
+        #expect(!movesOn(to: second, at: 5_000_000_000) && suspects.fatal(isBroken: false, stall: .max) == [second])
         suspects.note(first)
         suspects.noteGoodbye()
         #expect(fatal(isBroken: true) == [first])

@@ -59,6 +59,8 @@ import Trireme
         let unanswered = await #expect(throws: TriremeError.self) { try await witness.submit([0]) }
         #expect(unanswered?.message.contains("witness") == true)
         await #expect(throws: TriremeError.self) { try await witness.snapshot() }
+        // This replica may enter the epoch in which the witness votes after the witness itself.
+        try await until { learner.host.board.report.quorums?.members == 3 }
         #expect(try await learner.submit([0], durability: .quorumPlus(1)) == [3])
 
         try await repeating { try await witness.setQuorums(.init(phase1: 3, classic: 2, fast: 2), force: true) }

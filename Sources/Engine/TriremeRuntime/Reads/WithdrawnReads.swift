@@ -17,7 +17,8 @@ public final class WithdrawnReads: Sendable {
     }
 
     public func contains(_ number: UInt64) -> Bool {
-        number < refusedEnd.load(ordering: .relaxed)
-            || number < end.load(ordering: .acquiring) && numbers.withLock { $0.contains { $0.contains(number) } }
+        // In this order, since the listener forgets a withdrawn read once the reactor has refused it.
+        number < end.load(ordering: .acquiring) && numbers.withLock { $0.contains { $0.contains(number) } }
+            || number < refusedEnd.load(ordering: .relaxed)
     }
 }

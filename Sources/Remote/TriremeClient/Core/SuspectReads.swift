@@ -4,6 +4,8 @@ import TriremeClientProtocol
 package struct SuspectReads {
     /// More than a replica has threads.
     private static let countMaximum: Int = 128
+    /// A replica that has refused a read says goodbye within 5 s, whatever the client's timeout.
+    private static let stallMaximum: UInt64 = 3_000_000_000
     /// Named since the last status. If no status follows, the replica has crashed in them.
     private var named: [FatalRead] = []
     /// Named right before the last status, each with the time of the first status that had it.
@@ -27,6 +29,6 @@ package struct SuspectReads {
 
     /// - Parameter stall: a read that the replica has named for so many nanoseconds has stalled it.
     package func fatal(isBroken: Bool, stall: UInt64) -> [FatalRead] {
-        named + running.filter { isBroken || statusAt - $0.since >= stall }.map(\.read)
+        named + running.filter { isBroken || statusAt - $0.since >= min(stall, Self.stallMaximum) }.map(\.read)
     }
 }

@@ -1,13 +1,6 @@
 // What the operator's commands say about a cluster file with shards, and how a changed shard gets into it. Pure.
 
 extension Configuration {
-    /// "shard 3", or "shards 0, 1, 4".
-    package static func list(_ noun: String, _ ids: [Int]) -> String {
-        let isRun = ids.count > 3 && ids == Array(ids[0]..<ids[0] + ids.count)
-        let words = isRun ? "\(ids[0]) to \(ids[0] + ids.count - 1)" : ids.map(String.init).joined(separator: ", ")
-        return ids.isEmpty ? "no \(noun)" : "\(noun)\(ids.count == 1 ? "" : "s") \(words)"
-    }
-
     /// Why a host does not answer for a shard.
     package func absence(ofShard id: Int, at host: Int) -> String {
         guard let shard = shard(id) else {
@@ -56,6 +49,8 @@ extension Configuration {
     }
 
     /// Gives a new host ports and disks like those of another one.
+    ///
+    /// Keep it out of TriremeConfiguration: optimized in that module by Swift 6.3, it gives out ports that `hasOwnPorts` refuses.
     package mutating func equip(at place: Int, like model: Member, adminAddress: String?) {
         let bare = members[place]
         let isShared = members.count { $0.address == bare.address } > 1
