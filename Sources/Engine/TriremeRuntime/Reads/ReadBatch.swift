@@ -13,7 +13,7 @@ public struct ReadBatch {
     public var remote: Remote?
 
     public struct Remote {
-        /// It lasts as long as the payload.
+        /// The reference stays valid until the answers have come back.
         public let withdrawn: Unmanaged<WithdrawnReads>
         public let firstNumber: UInt64
     }

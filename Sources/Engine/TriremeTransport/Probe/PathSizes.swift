@@ -64,7 +64,7 @@ public struct PathSizes: Sendable {
     private var able: UInt16 = 0
     private var round: UInt64 = 0
     private var fastLeft = 0
-    /// The sum of the rounds' intervals. Unlike a clock, it stands still while this process does.
+    /// The sum of the rounds' intervals. It does not rise while this process is paused.
     private var elapsed: UInt64 = 0
     private var missing: UInt16 = 0
     /// When ``begin(now:)`` has something to do.
@@ -157,7 +157,7 @@ public struct PathSizes: Sendable {
 
     public mutating func noteQuestion(from peer: ReplicaID) { peers[peer.index].passedAt.from = elapsed }
 
-    /// The members with which short datagrams pass both ways, but for 5 s not even those of the least MTU.
+    /// Returns the members whose path is narrow. Such a path carries short datagrams, but has lost every question in one direction for 5 s.
     ///
     /// - Parameters:
     ///   - connected: those that are heard, and hear this replica.

@@ -230,7 +230,7 @@ extension UDPNetwork {
             counters.probesReceived &+= 1
             probes.received(probe, from: from, now: now)
             if probe.answersPaths, asksPaths { paths.met(from, boot: probe.boot, now: now) }
-            // It has gone back to the first release.
+            // A member that has gone back to the first release answers no questions, so its path would look narrow.
             if !probe.answersPaths { paths.keepOnly(~(1 << UInt16(from.rawValue))) }
         } else if kind == .probeReply, let reply = ProbeReply(reading: body.bytes) {
             probes.received(reply, from: from, now: now)

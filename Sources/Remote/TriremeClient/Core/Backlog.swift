@@ -67,7 +67,7 @@ final class Backlog {
     /// Outcomes that the present connection still sends for requests which no longer wait for them.
     @exclusivity(unchecked) var unwanted: Int = 0
 
-    /// The tags of the reads that nobody waits for. Each counts only below a request's number, since a later read may use the tag again.
+    /// The tags of the reads that nobody waits for. Each maps to the first request number that it does not cover, since a later read may use the tag again.
     private var abandoned: [UInt64: UInt64] = [:]
     var isOldestAbandoned: Bool { oldest < abandoned[tag(at: 0), default: 0] }
     private func tag(at place: Int) -> UInt64 { tags.bytes.loadUnaligned(fromByteOffset: 8 * place, as: UInt64.self) }

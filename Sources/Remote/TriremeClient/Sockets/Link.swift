@@ -14,7 +14,7 @@ final class Link {
     var cluster: ClusterID?
     var clock: ReplicaClock = ReplicaClock()
     var health: ReplicaHealth = .ready
-    /// Whether it has been stuck while reads were in flight. It may refuse those and recover, but they could stall the next replica too.
+    /// Whether the replica has been stuck while reads were in flight. It may refuse those and recover, but they could stall the next replica too.
     private(set) var wasStuck: Bool = false
     var suspects: SuspectReads = SuspectReads()
     /// Whether the other end has closed or reset the connection.
@@ -87,7 +87,7 @@ final class Link {
         return try ReplicaMessage(kind: frame.kind, body: body)
     }
 
-    /// A replica that gets from one long read to the next is not left. It may be about to begin a bad one, which would then run at two replicas.
+    /// The client stays while the replica gets from one long read to the next. The replica may be about to begin a bad one, which would then run at two replicas.
     func noteStatus(_ health: ReplicaHealth, hasReadsInFlight: Bool) {
         self.health = health
         wasStuck = hasReadsInFlight && (wasStuck || health == .stuck)
