@@ -413,6 +413,17 @@ private final class World {
         #expect(fatal(isBroken: true) == [first])
     }
 
+    @Test func aStallCountsAgainstReadsUntilTheyEndOrItIsOld() {
+        var suspects = SuspectReads()
+        func mayStall(second: UInt64, isStuck: Bool = false, hasReads: Bool = true) -> Bool {
+            _ = suspects.noteStatus(now: second * 1_000_000_000, isStuck: isStuck, hasReadsInFlight: hasReads)
+            return suspects.mayStall(isBroken: false)
+        }
+        #expect(!mayStall(second: 0) && mayStall(second: 1, isStuck: true) && mayStall(second: 6))
+        #expect(!mayStall(second: 12))
+        #expect(mayStall(second: 13, isStuck: true) && !mayStall(second: 14, hasReads: false) && !mayStall(second: 15))
+    }
+
     @Test func aReadIsGivenUpWithItsThirdReplica() throws {
         let world = World(seed: 0)
         _ = try [UInt8(1)].withUnsafeBytes {

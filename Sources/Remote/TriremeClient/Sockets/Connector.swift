@@ -267,7 +267,7 @@ final class Connector {
     }
 
     private func leave(_ error: TriremeError) {
-        if let link, link.health == .stuck || link.wasStuck || link.suspects.hasLongRead && !link.isBroken {
+        if let link, link.health == .stuck || link.suspects.mayStall(isBroken: link.isBroken) {
             conversation.noteStuckReplica()
         }
         if link?.health == .ready, link?.isBroken == true { conversation.noteLostReplica() }

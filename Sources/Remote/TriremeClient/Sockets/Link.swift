@@ -14,8 +14,6 @@ final class Link {
     var cluster: ClusterID?
     var clock: ReplicaClock = ReplicaClock()
     var health: ReplicaHealth = .ready
-    /// Whether the replica has been stuck while reads were in flight. It may refuse those and recover, but they could stall the next replica too.
-    private(set) var wasStuck: Bool = false
     var suspects: SuspectReads = SuspectReads()
     /// Whether the other end has closed or reset the connection.
     private(set) var isBroken: Bool = false
@@ -90,8 +88,9 @@ final class Link {
     /// The client stays while the replica gets from one long read to the next. The replica may be about to begin a bad one, which would then run at two replicas.
     func noteStatus(_ health: ReplicaHealth, hasReadsInFlight: Bool) {
         self.health = health
-        wasStuck = hasReadsInFlight && (wasStuck || health == .stuck)
-        if suspects.noteStatus(now: monotonicNanoseconds()), hasReadsInFlight, health != .notReady {
+        let hasMovedOn = suspects.noteStatus(
+            now: monotonicNanoseconds(), isStuck: health == .stuck, hasReadsInFlight: hasReadsInFlight)
+        if hasMovedOn, hasReadsInFlight, health != .notReady {
             (spans.unready, spans.stalled) = (0, 0)
         }
     }
