@@ -167,7 +167,7 @@ import TriremeSimulator
     @Test func namesOfBatches() {
         let names = BatchNames(referee: referee)
         func sent(_ sequence: UInt64, _ byte: UInt8, from: ReplicaID = ReplicaID(0)) {
-            withUnsafeBytes(of: byte) { names.sent(batch(0, sequence), $0, from: from, again: false) }
+            withUnsafeBytes(of: byte) { names.sent(batch(0, sequence), $0, from: from) }
         }
         names.started(one, generation: Generation(epoch: 1, counter: 1))
         sent(1, 7)
@@ -180,13 +180,13 @@ import TriremeSimulator
     @Test func aBatchThatItsOwnerNeverSent() {
         let names = BatchNames(referee: referee)
         names.started(two, generation: Generation(epoch: 1, counter: 1))
-        names.sent(batch(0, 1), UnsafeRawBufferPointer(start: nil, count: 0), from: two, again: true)
+        names.sent(batch(0, 1), UnsafeRawBufferPointer(start: nil, count: 0), from: two)
         #expect(finding.contains("which its owner never sent"))
     }
     @Test func aGapInALane() {
         let names = BatchNames(referee: referee)
         names.started(one, generation: Generation(epoch: 1, counter: 1))
-        names.sent(batch(0, 2), UnsafeRawBufferPointer(start: nil, count: 0), from: one, again: false)
+        names.sent(batch(0, 2), UnsafeRawBufferPointer(start: nil, count: 0), from: one)
         #expect(finding.contains("a gap in its lane"))
     }
     @Test func generationsRise() {

@@ -121,7 +121,7 @@ import TriremeSimulator
             lane: replica, generation: generation, sequence: 1, payloadBytes: 0, payloadChecksum: 0, count: 0,
             stride: 0,
             digest: 1)
-        names.sent(batch, UnsafeRawBufferPointer(start: nil, count: 0), from: replica, again: false)
+        names.sent(batch, UnsafeRawBufferPointer(start: nil, count: 0), from: replica)
         names.checkEmptyBatches(level: 8)
         #expect(finding == "none")
         names.checkEmptyBatches(level: 7)

@@ -124,8 +124,9 @@ package struct BatchRepair {
                         tally: &tally))
             }
             let wait = max(retryNanoseconds, network.patienceNanoseconds, isAlongRing ? Ring.answerNanoseconds : 0)
-            asks[index].asked(
-                now: now, wait: core.randomWait(about: wait), most: 128 * retryNanoseconds, roundTrip: roundTrip)
+            // Another member may get the batch at any time, and must be asked before the ballot counts as stuck.
+            let most = min(128 * retryNanoseconds, core.timeouts.stuck / 4)
+            asks[index].asked(now: now, wait: core.randomWait(about: wait), most: most, roundTrip: roundTrip)
         }
     }
 
@@ -257,25 +258,25 @@ package struct BatchRepair {
     }
 
     /// Who executed the slot that waits for the batch, and keeps batches that old. Else first the owner, if it lives in that
-    /// generation; then whoever reports that it has received the batch. Every third time, and where nobody that is heard is one of
+    /// generation; then, in turn, those that report the batch. Every third time, and where nobody that is heard is one of
     /// these, anybody in turn: a status tells what its sender has, not whether it hears, nor all the generations that it holds.
     private func holder(
         of request: BatchRequest, attempt: UInt32, cursor: ExecutionCursor, _ ring: borrowing Ring,
         _ core: borrowing ReplicaCore, _ now: UInt64
     ) -> ReplicaID {
-        let first = Int(attempt)
-        let members = core.membership.others
-        let others = first..<first + members.count
-        func other(_ n: Int) -> ReplicaID { member(n, of: members) }
-        guard attempt % 3 != 2 else { return other(first / 3) }
-        let owner = request.lane
-        if cursor.awaits(owner, request.generation, request.first) {
-            for i in others where isHeard(other(i), core, now) {
-                let status = core.status(of: other(i))
-                if status.pointee.executedSlot >= cursor.slot, status.pointee.oldestEntry <= cursor.slot {
-                    return other(i)
-                }
+        let (members, owner) = (core.membership.others, request.lane)
+        guard attempt % 3 != 2 else { return member(Int(attempt) / 3, of: members) }
+        let turn = Int(attempt - attempt / 3)
+        var (keepers, reporters) = (MemberSet(), MemberSet())
+        for member in members where isHeard(member, core, now) {
+            let status = core.status(of: member)
+            if status.pointee.executedSlot >= cursor.slot, status.pointee.oldestEntry <= cursor.slot {
+                keepers.insert(member)
             }
+            if reports(member, request, core) { reporters.insert(member) }
+        }
+        if cursor.awaits(owner, request.generation, request.first), !keepers.isEmpty {
+            return member(turn, of: keepers)
         }
         // The owner's link carries each batch once along a ring: whoever is nearer has it, too.
         if attempt == 0, ring.carries(owner, core: core, now: now), owner != me,
@@ -289,8 +290,10 @@ package struct BatchRepair {
         {
             return owner
         }
-        for i in others where isHeard(other(i), core, now) && reports(other(i), request, core) { return other(i) }
-        return other(first)
+        // The owner has its own turn, and its links have lost the batch before.
+        let others = reporters.subtracting(MemberSet(only: owner))
+        if !others.isEmpty { return member(Int(attempt) / 3, of: others) }
+        return member(turn, of: reporters.isEmpty ? members : reporters)
     }
     /// The n-th of the other members, beginning after this one, in turn.
     private func member(_ n: Int, of others: MemberSet) -> ReplicaID {

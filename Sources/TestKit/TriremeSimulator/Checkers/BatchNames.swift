@@ -17,8 +17,8 @@ package final class BatchNames {
     /// Per lane, the generations that have ever run, and the highest sequence sent in the last of them.
     private var generations: [Generation]
     private var sequences: [UInt64]
-    /// Incarnations that have been a cluster's only member. They have sealed batches without sending them.
-    private var wereAlone: MemberSet = MemberSet()
+    /// Incarnations that may have sealed batches without sending them: a cluster's only member, and an origin whose ring lags.
+    private var maySkip: MemberSet = MemberSet()
     /// Batches without commands, which only have a slot decided for reads (PROTOCOL §11).
     package private(set) var emptyBatches = 0
     private(set) var compressedBatches: Int = 0
@@ -41,12 +41,14 @@ package final class BatchNames {
         )
         generations[replica.index] = generation
         sequences[replica.index] = 0
-        wereAlone.remove(replica)
+        maySkip.remove(replica)
     }
-    func isAlone(_ replica: ReplicaID) { wereAlone.insert(replica) }
+    func isAlone(_ replica: ReplicaID) { maySkip.insert(replica) }
 
-    /// A batch is sent; `again` to one member only, as a repair.
-    package func sent(_ batch: BatchDescriptor, _ payload: UnsafeRawBufferPointer, from: ReplicaID, again: Bool) {
+    /// - Parameter isQueued: whether it joins a bounded queue for one member. If that is full, the member has to request the batch.
+    package func sent(
+        _ batch: BatchDescriptor, _ payload: UnsafeRawBufferPointer, from: ReplicaID, isQueued: Bool = false
+    ) {
         let name = Name(lane: batch.lane, generation: batch.generation, sequence: batch.sequence)
         let content = Content(digest: batch.digest, hash: hashed(payload), count: batch.count)
         if let known = contents[name] {
@@ -57,10 +59,11 @@ package final class BatchNames {
         referee.demand(
             batch.lane == from, "replica \(from) sends batch \(batch.name), which its owner never sent")
         referee.demand(batch.sequence > 0, "replica \(from) sends batch \(batch.name): no batch has sequence 0")
+        if isQueued { maySkip.insert(from) }
         let current = generations[from.index]
         referee.demand(
             batch.generation <= current, "replica \(from) sends batch \(batch.name) in a generation that it has not")
-        if batch.generation == current, batch.lane == from, !wereAlone.contains(from) {
+        if batch.generation == current, batch.lane == from, !maySkip.contains(from) {
             referee.demand(
                 batch.sequence == sequences[from.index] + 1,
                 "replica \(from) sends batch \(batch.name) after sequence \(sequences[from.index]): a gap in its lane")

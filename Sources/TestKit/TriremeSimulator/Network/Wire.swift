@@ -191,7 +191,9 @@ package final class Wire {
             demand(to != nil, "replica \(from.replica) sends a piece of a snapshot to all")
             counts.snapshotPieces += 1
         } else {
-            if isWhole, isWatched { names.sent(batch, bytes, from: from.replica, again: to != nil) }
+            if isWhole, isWatched {
+                names.sent(batch, bytes, from: from.replica, isQueued: to != nil && from.port != nil)
+            }
             if to != nil { counts.repairs += 1 }
         }
         trace?.note(queue.now, from.replica.index, "send batch \(batch.name) to \(to.map(\.description) ?? "all")")
