@@ -127,6 +127,18 @@ extension [Effect] {
         let status = single.core.takeStatus()
         #expect(status.flags.contains(.observes) && status.votes.isEmpty && status.echoes[1] == .none)
     }
+    // A member that has restarted empty may get an old status late, and speaks cluster version 1 until it has learnt more.
+    @Test func aLossFromBeforeTheReadmissionIsNotHeldAgainstIt() {
+        let single = Single(isAnswered: false) { recover in
+            recover(.item(.versions(Versions(level: Versions.incarnationLevel, machine: 1))))
+            recover(.item(.closedStarts(of: ReplicaID(0), before: Generation(epoch: 1, counter: 2))))
+        }
+        single.memory(from: 1) {
+            ($0.hasForgotten, $0.generation, $0.starts) = (true, Generation(epoch: 1, counter: 3), LatestStarts())
+        }
+        let (recalls, isForgetful) = (single.turn(milliseconds: 3).recalls, single.core.isForgetful)
+        #expect(!isForgetful && recalls.contains(ReplicaID(1)))
+    }
     // A disk that kept everything is never suspected: what is remembered is what it has, or less.
     @Test func whoHasAllOfItIsNotSuspected() {
         let single = Single(isAnswered: false) { recover in

@@ -167,6 +167,9 @@ extension ReplicaCore {
         learn(memory.starts)
         let answerer = memory.starts[from.index]
         guard answerer == .zero || isLatest(answerer, of: from) else { return }
+        // A member that has yet to learn the cluster version cannot say whether it heard this before the last readmission. It is asked again.
+        let isVague = answerer == .zero && versions.level >= Versions.incarnationLevel && readmittedAs > .zero
+        guard !isVague || recalling.mayHaveLostVows || lost(memory) == nil else { return }
         peers[from.index].answeredAs = answerer
         recalling.answered.insert(from)
         recalling.adopted = max(recalling.adopted, memory.sendersPromise)
