@@ -33,10 +33,15 @@ import TriremeSimulator
         #expect(Mix.combined.scenario(seed: seed).run(factory: EngineParticipant.maker()).violation == nil)
     }
 
-    @Test func aSequencerThatOrdersOnlyItsOwnBatchesIsReplacedAndNamed() throws {
-        let world = try world(.classic)
+    @Test(arguments: 1...4 as ClosedRange<UInt64>) func aSequencerThatOrdersOnlyItsOwnBatchesIsReplacedAndNamed(
+        seed: UInt64
+    ) throws {
+        let world = try world(.classic, seed: seed)
         let faulty = FaultyLinks(.kinds([.batch]), .incoming, place: 0).judge(world)
-        #expect(world.report(of: (faulty + 1) % 3)?.members[faulty].fault == .failedTerm)
+        // Which members record the failed term depends on whose timeout ends first.
+        #expect((0..<3).contains { world.report(of: $0)?.members[faulty].fault == .failedTerm })
+        let other = try #require(world.report(of: (faulty + 1) % 3))
+        #expect(other.sequencer != faulty && !other.members[faulty].isHealthy)
         #expect(world.result().violation == nil)
     }
 
