@@ -36,7 +36,7 @@ import TriremeSimulator
     @Test(arguments: 1...4 as ClosedRange<UInt64>) func aSequencerThatOrdersOnlyItsOwnBatchesIsReplacedAndNamed(
         seed: UInt64
     ) throws {
-        let world = try world(.classic, seed: seed)
+        let world = try world(seed: seed, .classic)
         let faulty = FaultyLinks(.kinds([.batch]), .incoming, place: 0).judge(world)
         // Which members record the failed term depends on whose timeout ends first.
         #expect((0..<3).contains { world.report(of: $0)?.members[faulty].fault == .failedTerm })
