@@ -55,7 +55,7 @@ let base = layer(
     module("TriremeWire", "TriremeStateMachine"),
     module("TriremeRequests", "TriremeConfiguration", "TriremeStateMachine", "TriremeWire"),
     module("TriremeTransactions", "TriremeConfiguration", "TriremeRequests", "TriremeStateMachine", "TriremeWire"),
-    module("TriremeSchema", "TriremeConfiguration", "TriremeTransactions", "TriremeWire"),
+    module("TriremeSchema", "TriremeConfiguration", "TriremeStateMachine", "TriremeTransactions", "TriremeWire"),
     module("TriremeText", "TriremeConfiguration"))
 
 /// One replica: the protocol's disk and network, and its threads.
@@ -206,6 +206,7 @@ let examples = layer("Examples", executable("site", "TriremeShards", path: "Site
 
 let tests = layer(
     "Tests",
+    module("FoundationStandIn"),
     module("ScriptedStorage", "TriremeCore", "TriremeStorage"),
     executable("acknowledged-writes", "TriremeSimulator", path: "EndToEnd/AcknowledgedWrites"),
     executable("typed-service", "TriremeAdmin", "TriremeServer", "TriremeShards", path: "EndToEnd/TypedService"),
@@ -216,7 +217,7 @@ let tests = layer(
     .testTarget(
         name: "TriremeCoreTests", dependencies: ["CoreCluster", "TriremeCore"], exclude: ["README.md"],
         resources: [.copy("Transcripts")], swiftSettings: unoptimized),
-    suite("TriremeWireTests", "CAllocations", "TriremeStateMachine", "TriremeWire"),
+    suite("TriremeWireTests", "CAllocations", "FoundationStandIn", "TriremeStateMachine", "TriremeWire"),
     suite("TriremeShardsTests", "TriremeShards"),
     suite("TriremeClientTests", "TriremeClient", "TriremeClientProtocol"),
     suite("TriremeStorageTests", "CTrireme", "ScriptedStorage", "TriremeCore", "TriremeStorage"),

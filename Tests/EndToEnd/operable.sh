@@ -113,6 +113,11 @@ typed() {
     says '^8$' call --query '"ada"'
     python_tests
     says 'slot' "$TRIREME" backup typed.backup --data typed-2
+    says 'has loaded typed.backup' "$TRIREME" backup verify typed.backup --data typed-0
+    refuses 'could not be restored' "$TRIREME" backup verify local --data typed-0
+    says 'keeps version 1' "$TRIREME" upgrade hold --data typed-1
+    soon 'holds upgrades' "$TRIREME" status typed-1
+    says 'holds nothing back' "$TRIREME" upgrade release --data typed-1
     says 'orders' "$TRIREME" member hand-over --to 2 --data typed-0
     refuses 'set tls and usersFile' "$TRIREME" member list --at "http://$(at 0)"
     refuses 'cannot be written' bash -c '"$@" >/dev/full' - "$TRIREME" call "$(port 0)" --query '"ada"'
@@ -139,6 +144,8 @@ with_shards() {
     says 'directory' "$TRIREME" status hosts-0
     soon 'Any one replica may fail' "$TRIREME" member list --data hosts-0 --shard 1
     says 'has all 2 shards' "$TRIREME" backup set --data hosts-0
+    says 'has loaded set/shard-1' "$TRIREME" backup verify set --data hosts-1
+    says 'shard 1 keeps version 1' "$TRIREME" upgrade hold --data hosts-1
     kill_all hosts
 
     restore set secured "$SHARDS$ACCESS"
@@ -146,6 +153,8 @@ with_shards() {
     soon '^7$' call --query --key ada '"ada"' "${BOB[@]}"
     refuses 'permission' call --key '' '"nothing"' "${BOB[@]}"
     refuses 'lacks the permission administer' "$TRIREME" backup denied --at "$(at 1)" "${BOB[@]}"
+    refuses 'lacks the permission administer' "$TRIREME" upgrade hold --at "$(at 1)" "${BOB[@]}"
+    says 'shard 1 holds nothing back' "$TRIREME" upgrade release --at "$(at 1)" "${ALICE[@]}"
     says 'has all 2 shards' "$TRIREME" backup remote-set --at "$(at 1)" "${ALICE[@]}"
     kill_all secured
     say "operable: embedded hosts moved ranges under Python's clients, and were backed up and restored"

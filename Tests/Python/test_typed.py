@@ -1,6 +1,7 @@
 """The typed clients against Tests/EndToEnd/TypedService at ADDRESS. With MOVE it has shards, and that command moves ranges."""
 import asyncio
 import dataclasses
+import datetime
 import decimal
 import itertools
 import os
@@ -16,11 +17,11 @@ from trireme import Code, Cursor, Settings, Start
 from trireme._schema import Schema
 
 MOVE = os.environ.get("MOVE")
-SETTINGS = Settings(os.environ["ADDRESS"], by_key=bool(MOVE), connect_timeout=60, progress_timeout=60)
+SETTINGS = Settings(os.environ["ADDRESS"], by_key=bool(MOVE), connect_timeout=60, progress_timeout=60, datetimes=True)
 EVERYTHING = {
     "small": -128, "large": 2**64 - 1, "huge": -2**127, "ratio": float("inf"), "flag": True, "text": 'é\0"😀', "bytes": bytes(range(256)),
     "numbers": [1, -2], "tags": ["a"], "byName": {"$bytes": 1, "x": 2}, "byNumber": {5: "five"}, "byBytes": {b"\xff": False}, "maybe": None,
-    "pair": (1, "one"), "id": uuid.uuid4(), "price": decimal.Decimal("-1234.5")}
+    "pair": (1, "one"), "id": uuid.uuid4(), "price": decimal.Decimal("-1234.5"), "due": datetime.datetime.now(datetime.timezone.utc)}
 
 
 @dataclasses.dataclass

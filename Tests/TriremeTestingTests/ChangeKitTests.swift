@@ -98,6 +98,24 @@ private struct Accounts: MovableService, TimedService {
         }
     }
 
+    @Test func aMigrationRunsOnceUnderFaults() throws {
+        struct Bonus: MigratingService {
+            var total = 0
+            static var newestVersion: Int { 2 }
+            static var migrations: [Int: StateMigration] { [2: { $0.total += 1_000 }] }
+            mutating func execute(_ command: Till.Command, in context: inout Context) -> Till.Reply {
+                total += 1
+                return Till.Reply(total: total)
+            }
+        }
+        try simulate(upgradeFrom: Till.init, to: Bonus.init, seeds: 1...10) { upgrade in
+            var booked = 0
+            try upgrade.roll { (_, booked) = (try upgrade.old.submit(.book(cents: 1, .eur)), booked + 1) }
+            try upgrade.new.restart(.member(0))
+            try #require(try upgrade.new.inspect { $0.total } == booked + 1_000)
+        }
+    }
+
     @Test func aChangeOfBehaviorWithoutAVersionIsFound() {
         struct Greedy: ReplicatedService {
             var total = 0

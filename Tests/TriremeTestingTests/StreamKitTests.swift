@@ -12,7 +12,7 @@ private struct Orders: StreamableService, TimedService {
     var amounts: LargeSortedDictionary<UInt64, Int> = [:]
 
     static let book: ShardKey = "book"
-    static func key(of change: Change) -> ShardKey { ShardKey(change.key) }
+    static func key(of change: Change) -> ShardKey { ShardKey(text: change.key) }
     static func key(ofQuery order: UInt64) -> ShardKey { book }
     /// Timer 0 may touch anything.
     func keys(ofTimer timer: UInt64) -> [ShardKey]? { timer == 0 ? nil : [Self.book] }
@@ -77,7 +77,7 @@ private struct Orders: StreamableService, TimedService {
     @Test func aTimerWithoutKeysAtTheTargetEndsTheMove() throws {
         try simulate(Orders.init, shards: 2, seeds: 1...1, faults: []) { shards in
             let target = 1 - shards.shard(of: Orders.book)
-            let other = try #require(["a", "b"].first { shards.shard(of: ShardKey($0)) == target })
+            let other = try #require(["a", "b"].first { shards.shard(of: ShardKey(text: $0)) == target })
             let error = #expect(throws: TriremeError.self) {
                 try shards.move(ranges: [range], to: target) {
                     try shards.submit(.init(order: 0, amount: 0, later: true, key: other))

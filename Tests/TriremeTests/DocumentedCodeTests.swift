@@ -20,6 +20,7 @@ import Testing
         ("docs/coding/services.md", "EmbeddingExamples SessionExamples"),
         ("docs/coding/replica.md", "EmbeddingExamples"),
         ("docs/coding/changes.md", "EmbeddingExamples Schema/ChangeExamples"),
+        ("docs/coding/new-versions.md", "EmbeddingExamples Schema/ChangeExamples"),
         ("docs/coding/clients.md", "EmbeddingExamples Remote/RemoteExamples"),
         ("docs/coding/raw-layer.md", "RawLayerExamples ReadingExamples SessionExamples"),
         ("docs/coding/reads.md", "ReadingExamples"), ("docs/coding/sessions.md", "SessionExamples"),

@@ -157,6 +157,16 @@ struct EvolutionTests {
                 && grown.extra.contains("Command.book.memo"))
     }
 
+    @Test func theDeclarationsOfARemovedCaseMayStay() throws {
+        enum Payment: Evolving {
+            case card
+            static var edits: [TypeEdit] {
+                [.renamed("cheque", from: "check"), .added("cheque.memo"), .retired("cheque")]
+            }
+        }
+        #expect(try Wire<Payment>().typeLayout.nodes[0].retired == ["check"])
+    }
+
     @Test func aWrongDeclarationIsRefused() {
         struct Missing: Evolving { static var edits: [TypeEdit] { [.added("memo")] } }
         struct Required: Evolving {

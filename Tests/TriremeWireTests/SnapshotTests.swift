@@ -74,8 +74,9 @@ struct SnapshotTests {
 
     @Test func nothingIsLostOrInventedSilently() {
         #expect(
-            refusal([(id: 1, note: "", price: -0.0)], as: [Order].self)
-                == "the snapshot has a value in State.field[].price, a field that this release lacks; run a release that has the field"
+            refusal([(id: 1, note: "", price: -0.0)], as: [Order].self).hasPrefix(
+                "the snapshot has a value in State.field[].price, a field that this release lacks; run a release that has the field"
+            )
         )
         #expect(refusal((id: 1, note: "", side: Side.buy), as: Order.self).contains("a value in State.field.side"))
         #expect(

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import ctypes
 import dataclasses
+import datetime
 import decimal
 import enum
 import json
@@ -47,6 +48,15 @@ def _from_json(members: dict[str, Any]) -> Any:
     return tuple(members.values()) if is_tuple else members
 
 
+def _with_datetimes(members: dict[str, Any]) -> Any:
+    if list(members) == ["_time"] and isinstance(members["_time"], (int, float)):
+        try:
+            return datetime.datetime(2001, 1, 1, tzinfo=datetime.timezone.utc) + datetime.timedelta(seconds=members["_time"])
+        except (OverflowError, ValueError):  # No datetime has it.
+            return members
+    return _from_json(members)
+
+
 def _to_json(value: Any) -> Any:
     if value is None or isinstance(value, (str, int)):
         return value
@@ -56,6 +66,8 @@ def _to_json(value: Any) -> Any:
         return {"$bytes": value.hex()}
     if isinstance(value, (decimal.Decimal, uuid.UUID)):
         return str(value)
+    if isinstance(value, datetime.datetime):
+        return {"$date": value.isoformat()}
     if isinstance(value, Mapping):
         if all(isinstance(key, str) for key in value):
             return {key: _to_json(part) for key, part in value.items()}
@@ -73,6 +85,7 @@ class Schema:
     def __init__(self, settings: Settings) -> None:
         options, timeout = options_of(settings), seconds("connect_timeout", settings.connect_timeout)
         self._c = _library.load()
+        self._hook = _with_datetimes if settings.datetimes else _from_json
         self.pointer = ctypes.c_void_p()
         timeout_ms = min(math.ceil(timeout * 1000), 2**31 - 1)
         _library.check(self._c.trireme_fetch_schema, ctypes.byref(options), timeout_ms, ctypes.byref(self.pointer))
@@ -93,4 +106,4 @@ class Schema:
         """Raises Error, with the code UNSUPPORTED_VERSION for a case that this schema lacks."""
         value = _library.BYTES.pack(_library.address_of(data), len(data))
         text = _library.filled(self._c.trireme_decode, self.pointer, role, _library.TAGGED, value, capacity=4 * len(data) + 256)
-        return json.loads(text, object_hook=_from_json)
+        return json.loads(text, object_hook=self._hook)

@@ -38,6 +38,8 @@ class Settings:
     session_idle: float | None = None
     # Whether the client opens another session after that. Otherwise it refuses commands.
     renews_session: bool = True
+    # Whether a typed client gives a Date as a datetime in UTC. Otherwise it is {"_time": seconds since 2001}.
+    datetimes: bool = False
 
 
 def seconds(name: str, value: float) -> float:

@@ -93,7 +93,7 @@ extension Replica {
         }
     }
     /// Nobody else touches the state machine.
-    private struct Handed: @unchecked Sendable { let machine: StateMachines }
+    struct Handed: @unchecked Sendable { let machine: StateMachines }
 }
 
 extension ReplicaHost {
@@ -163,7 +163,7 @@ extension ReplicaHost {
     }
 
     /// Clients that wait for replies are long gone.
-    private final class Nobody: ReplySink {
+    final class Nobody: ReplySink {
         var wantsReplies: Bool { false }
         func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPosition) {}
         func skipped(batches: Int) {}

@@ -26,6 +26,7 @@ package final class ReplicaHost: Sendable {
     private let ending: ReplicaEnding
     private let keys: ReplicaKeys?
     let limits: Client.Limits
+    let hold: UpgradeHold
     package var cluster: ClusterID {
         ClusterID(high: reactor.options.identity.clusterHigh, low: reactor.options.identity.clusterLow)
     }
@@ -40,8 +41,10 @@ package final class ReplicaHost: Sendable {
 
     private init(
         reactor: Reactor, clients: ClientGateway?, log: ReplicaLog, relay: Relay, calls: CallNotes, chores: [Chore],
-        limits: Client.Limits, feeds: FeedHub, schemas: SchemaBoard?, keys: ReplicaKeys?, configuration: Configuration
+        limits: Client.Limits, feeds: FeedHub, schemas: SchemaBoard?, keys: ReplicaKeys?, configuration: Configuration,
+        hold: UpgradeHold
     ) {
+        self.hold = hold
         self.configuration = configuration
         self.keys = keys
         self.feeds = feeds
@@ -95,6 +98,8 @@ package final class ReplicaHost: Sendable {
         var schemas =
             isWitness ? SchemaSettings() : try SchemaSettings(for: machine, configuration, directory: dataDirectory)
         chosen.joins = joins
+        let hold = UpgradeHold(in: dataDirectory)
+        chosen.engine.heldVersion = isWitness ? nil : try hold.version
         chosen.beforeVoting = beforeVoting
         if let placement { chosen.placement = placement }
         if load == nil { chosen.engine.clients = ClientGateway.ports }
@@ -185,7 +190,7 @@ package final class ReplicaHost: Sendable {
             return ReplicaHost(
                 reactor: reactor, clients: made.clients, log: log, relay: relay, calls: calls, chores: chores,
                 limits: Client.Limits(configuration), feeds: feeds, schemas: schemas.board, keys: keys,
-                configuration: configuration)
+                configuration: configuration, hold: hold)
         } catch {
             archiving?.close()
             relay.close()
@@ -211,6 +216,7 @@ package final class ReplicaHost: Sendable {
     private final class Made: @unchecked Sendable { var clients: ClientGateway? }
 
     static func check(_ machine: StateMachines, _ configuration: Configuration) throws(TriremeError) {
+        if let reason = machine.contradiction { throw TriremeError(.stateMachine, reason) }
         guard machine.count == configuration.partitions else {
             throw TriremeError(
                 .invalidConfiguration,

@@ -86,6 +86,11 @@ public struct ReplicaStatus: Sendable, Equatable {
     public let level: Int
     /// The version of the state machine that is in force in the cluster.
     public let stateMachineVersion: Int
+    /// The oldest version whose code a restart of this replica would execute. It rises with the next snapshot. The code of a version may go
+    /// once this is higher at every member.
+    public let oldestNeededVersion: Int
+    /// Set between ``Replica/holdUpgrades()`` and ``Replica/releaseUpgrades()`` at this replica.
+    public let holdsUpgrades: Bool
     /// Of a typed service: rises whenever other types come into force. It is 0 until the cluster has adopted a schema.
     public let schemaEdition: Int
     /// Of a typed service: the remote clients at this replica that send bytes, or are too old to compare their types.
@@ -114,6 +119,9 @@ public struct ReplicaStatus: Sendable, Equatable {
         level = Int(report.versions.level)
         stateMachineVersion = Int(
             min(UInt64(report.versions.machine), report.schema.edition > 0 ? report.schema.version : .max))
+        (oldestNeededVersion, holdsUpgrades) = (
+            Int(clamping: report.schema.oldestNeededVersion), report.schema.holdsUpgrades
+        )
         schemaEdition = Int(clamping: report.schema.edition)
         clientsWithoutSchema = Int(clamping: report.schema.uncheckedClients)
         suspicionTimeout = .nanoseconds(Int64(clamping: report.suspicionNanoseconds))

@@ -9,9 +9,13 @@ final class StateSize {
 
 final class FrozenService<Service: ReplicatedService>: FrozenState {
     /// Encoding so many takes about as long as starting a thread and waiting for it.
-    private static var largeBytes: Int { 256 << 10 }
+    static var largeBytes: Int { 256 << 10 }
+    /// A proof keeps the bytes and a second state in memory.
+    private static var provenBytesMaximum: Int { 8 << 20 }
 
-    private let wire: Wire<Service>
+    private let wires: ServiceWires<Service>
+    private var wire: Wire<Service> { wires.state }
+    private let terms: ServiceTerms
     private let hasDefaultDigest: Bool
     private let size: StateSize
     /// The thread that uses it also frees it.
@@ -19,7 +23,7 @@ final class FrozenService<Service: ReplicatedService>: FrozenState {
 
     init(_ service: Service, _ runtime: ServiceRuntime<Service>, size: StateSize, hasDefaultDigest: Bool) {
         self.size = size
-        (wire, self.hasDefaultDigest) = (runtime.wires.state, hasDefaultDigest)
+        (wires, terms, self.hasDefaultDigest) = (runtime.wires, runtime.terms, hasDefaultDigest)
         parts = (service, runtime.timers, runtime.participant.copy)
     }
 
@@ -35,10 +39,32 @@ final class FrozenService<Service: ReplicatedService>: FrozenState {
     }
 
     func takeDigest() -> UInt64 {
-        parts.take().map { $0.service.digest &+ $0.timers.digest &+ TypedParticipant.digest(of: $0.participant) } ?? 0
+        defer { parts = nil }
+        return digest
+    }
+
+    private var digest: UInt64 {
+        parts.map { $0.service.digest &+ $0.timers.digest &+ TypedParticipant.digest(of: $0.participant) } ?? 0
     }
 
     func write(to sink: @escaping (UnsafeRawBufferPointer) -> Bool) throws {
+        guard terms.provesSnapshots, parts.map({ wire.isLonger($0.service, than: Self.provenBytesMaximum) }) == false
+        else { return try encode(to: sink) }
+        let expected = terms.acceptsLossyRestore ? nil : digest
+        var bytes: [UInt8]? = []
+        try encode { piece in
+            let goesOn = sink(piece)
+            if goesOn, (bytes?.count ?? 0) + piece.count <= Self.provenBytesMaximum {
+                bytes?.append(contentsOf: piece)
+            } else {
+                bytes = nil
+            }
+            return goesOn
+        }
+        try bytes?.withUnsafeBytes { try BlankMachine.prove($0, digest: expected, wires) }
+    }
+
+    private func encode(to sink: @escaping (UnsafeRawBufferPointer) -> Bool) throws {
         guard let (timers, participant) = parts.map({ ($0.timers, $0.participant) }) else { return }
         defer { parts = nil }
         try wire.write(consuming: &parts!.service, to: sink)

@@ -49,6 +49,11 @@ public protocol ReplicatedService: SendableMetatype {
     /// until ``ServiceContext/version`` has reached it.
     static var newestVersion: Int { get }
 
+    /// The oldest version whose behaviour this program still has; 1 unless you say otherwise. Raise it when you remove a version's code.
+    ///
+    /// A replica executes nothing under an older one. It takes another member's snapshot instead, or ends and says why.
+    static var oldestVersion: Int { get }
+
     /// The version that brought this command; 1 unless you say otherwise. Until that version is in force the command is refused. A new case
     /// needs no version, since the cluster's schema refuses it until every member has it.
     static func version(of command: Command) -> Int
@@ -86,6 +91,9 @@ extension ReplicatedService {
     }
     /// The first version.
     public static var newestVersion: Int { 1 }
+
+    /// The service still has all its versions.
+    public static var oldestVersion: Int { 1 }
     /// Says that the service has no such property.
     @_documentation(visibility: internal)
     public var newestVersion: Int { .min }

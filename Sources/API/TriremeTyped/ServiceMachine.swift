@@ -60,18 +60,24 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
 
     /// Writes the whole state at once.
     public func snapshot(to writer: inout SnapshotWriter) throws {
+        let start = writer.byteCount
         try runtime.wires.state.write(service, to: &writer)
         try runtime.timers.write(to: &writer)
         try TypedParticipant.write(runtime.participant.copy, to: &writer)
+        guard runtime.terms.provesSnapshots, writer.byteCount - start <= 2 * FrozenService<Service>.largeBytes else {
+            return
+        }
+        let expected = runtime.terms.acceptsLossyRestore ? nil : digest
+        try writer.withBytes { try BlankMachine.prove(.init(rebasing: $0[start...]), digest: expected, runtime.wires) }
     }
     /// Replaces the whole state.
     public mutating func restore(from reader: inout SnapshotReader) throws {
-        service = try runtime.wires.state.read(from: &reader)
-        try restoreRest(from: &reader)
+        service = try runtime.wires.state.read(from: &reader, with: runtime.makeLoader())
+        try runtime.restore(from: &reader)
     }
     /// Frees a large state, so that the old one and the new one are never in memory together.
     public mutating func beginRestore() {
-        (loader, hasLoaded) = (StateLoader(runtime.wires.state), false)
+        (loader, hasLoaded) = (runtime.makeLoader(), false)
         if FrozenService(service, runtime, size: size, hasDefaultDigest: false).isLarge {
             runtime.wires.state.empty(&service)
         }
@@ -84,20 +90,24 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
             hasLoaded = true
         }
         guard reader.isLast else { return }
-        try exchange(&hasLoaded, with: false) ? restoreRest(from: &reader) : restore(from: &reader)
-    }
-    private mutating func restoreRest(from reader: inout SnapshotReader) throws {
-        runtime.timers = try Timers(from: &reader)
-        try runtime.participant.restore(from: &reader)
+        try exchange(&hasLoaded, with: false) ? runtime.restore(from: &reader) : restore(from: &reader)
     }
 
     /// The service's. It is 0, with which no replica starts, where the service's property is not `static`.
     public var newestVersion: Int { service.newestVersion == .min ? Service.newestVersion : 0 }
+    /// The service's.
+    public var oldestCodeVersion: Int { Service.oldestVersion }
+
+    /// Runs the service's migration to this version, if it has one.
+    public mutating func migrateState(toVersion version: Int) {
+        runtime.migrate(&service, to: version)
+    }
+
     /// Lets the cluster's schema decide which commands are valid.
     public var schemaLink: AnyObject? { runtime }
     /// Covers the service, its timers and its transactions.
     public var digest: UInt64 {
-        service.digest &+ runtime.timers.digest &+ TypedParticipant.digest(of: runtime.participant.copy)
+        runtime.digest(with: service)
     }
     /// `nil` where the state has a class, which a copy would share.
     @_documentation(visibility: internal)

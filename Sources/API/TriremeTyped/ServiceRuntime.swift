@@ -1,4 +1,5 @@
 // The loops around a service's functions, and what they need beside its state. The thread that executes the partition.
+import TriremeConfiguration
 import TriremeStateMachine
 import TriremeWire
 
@@ -18,14 +19,54 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     @usableFromInline @exclusivity(unchecked) private(set) var rules: SchemaRules?
     package let initialDigest: UInt64
     package var types: ServiceTypes { wires.types }
+    package var terms: ServiceTerms = ServiceTerms()
+    package var migratedVersions: [Int] { (Service.self as? any MigratingService.Type)?.migratedVersions ?? [] }
+    package private(set) var lastMigration: Int = 1
+    package var oldestVersion: Int { Service.oldestVersion }
+    package var oldestOpenVote: Int? { participant.core.openVotes.map(\.version).min() }
+    package var awaitsMigration: Bool = false
+    private var omittedEvents: Int = 0
 
     init(_ wires: ServiceWires<Service>, initialDigest: UInt64, signal: ShardSignal?) {
         (self.wires, participant) = (wires, TypedParticipant(Service.self, signal: signal))
         self.initialDigest = initialDigest
     }
 
-    package func obey(_ rules: SchemaRules?) { self.rules = rules }
+    package func obey(_ rules: SchemaRules?) { (self.rules, omittedEvents) = (rules, 0) }
     package func allow(queues: Bool) { participant.hasQueues = queues }
+
+    func digest(with service: Service) -> UInt64 {
+        service.digest &+ timers.digest &+ TypedParticipant.digest(of: participant.copy)
+    }
+
+    func migrate(_ service: inout Service, to version: Int) {
+        withUnsafeMutablePointer(to: &service) {
+            (Service.self as? any MigratingService.Type)?.migrate($0, to: version)
+        }
+        lastMigration = version
+    }
+
+    func makeLoader() -> StateLoader<Service> { StateLoader(wires.state) { self.terms.dropsRetired } }
+
+    /// Reads what follows the service in a snapshot.
+    func restore(from reader: inout SnapshotReader) throws {
+        timers = try Timers(from: &reader)
+        try participant.restore(from: &reader)
+        // A vote commits under its own version, with its own values ◆.
+        let remedy = "start a program that has it, and take a snapshot once that has ended"
+        if let version = oldestOpenVote, version < oldestVersion {
+            throw TriremeError(
+                .stateMachine, "it has an open transaction of version \(version), which this program lacks: \(remedy)")
+        }
+        let (commands, replies, contents) = participant.core.unfinished
+        guard commands.allSatisfy({ (try? wires.command.decode($0.bytes)) != nil }),
+            replies.allSatisfy({ (try? wires.reply.decodeKnownFields(of: $0.bytes)) != nil }),
+            contents.allSatisfy({ (Service.self as? any MovableService.Type)?.timers(in: $0) != nil })
+        else {
+            throw TriremeError(
+                .stateMachine, "it has an open transaction or move with a case that this program lacks: \(remedy)")
+        }
+    }
 
     /// What became of a command.
     @usableFromInline enum Outcome {
@@ -90,8 +131,14 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
         let bytes = wires.event.encode(event)
         // Consumers are told of one that has no encoding.
         if let known = bytes.isEmpty ? bytes : bytes.withUnsafeBytes({ rules?.events?.trimmed($0) }) {
-            events.pointee.emit(known)
+            return events.pointee.emit(known)
         }
+        omittedEvents += 1
+        guard omittedEvents.nonzeroBitCount == 1 else { return }
+        terms.warn(
+            "events: the feed omits \(String("\(event)".unicodeScalars.prefix(200)).printable), since its case is retired or not in force yet "
+                + "(\(omittedEvents) omitted so far): if consumers need it, emit a new case only under a new version, and retire none that is still emitted"
+        )
     }
 
     @inlinable @inline(__always)

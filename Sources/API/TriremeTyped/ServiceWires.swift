@@ -1,4 +1,5 @@
 // The encodings of one service's types, found and checked once.
+import TriremeStateMachine
 import TriremeWire
 
 @usableFromInline package struct ServiceWires<Service: ReplicatedService>: Sendable {
@@ -29,15 +30,17 @@ import TriremeWire
         guard let types = try? Self.allTypes() else {
             preconditionFailure("a service's types have lost their encoding")
         }
-        return ServiceSchema(Service.self, types: types)
+        return ServiceSchema(Service.self, types: types).with(
+            migratedVersions: (Service.self as? any MigratingService.Type)?.migratedVersions ?? [])
     }
 
-    var types: ServiceTypes {
+    package var types: ServiceTypes {
         var range: @Sendable (UnsafeRawBufferPointer, Bool) -> Int? = { _, _ in nil }
         if let sharded = Service.self as? any ShardedService.Type { range = sharded.rangeReader() }
         return ServiceTypes(
             schema: schema, notice: { [reply, answer] in $1 ? answer.notice(in: $0) : reply.notice(in: $0) },
-            bytes: { [reply, answer] in $1 ? answer.encode(notice: $0) : reply.encode(notice: $0) }, range: range)
+            bytes: { [reply, answer] in $1 ? answer.encode(notice: $0) : reply.encode(notice: $0) }, range: range,
+            blank: { AnyStateMachine.make(BlankMachine(self)) })
     }
 
     package var steps: TransactionCoding.Encoder { .init(commands: command, queries: query) }

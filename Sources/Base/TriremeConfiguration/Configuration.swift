@@ -325,7 +325,7 @@ public struct Configuration: Sendable, Equatable {
     /// Set by `trireme serve`, which refuses whatever its cluster file says.
     package var alwaysRefusesOnDivergence: Bool = false
     /// Whether a replica goes on when a restored state has another ``StateMachine/digest`` than it had in its snapshot. Otherwise it does not
-    /// start, or ends.
+    /// start, or ends. A typed service that begins with a backup then also drops the values of its retired fields.
     public var acceptsLossyRestore: Bool = false
     /// The highest level of messages and stored data that this replica offers to the others; `nil`: the newest that it knows. The cluster goes to a
     /// level when all members offer it, and never back: until then each of them can be replaced by the program before.

@@ -35,7 +35,9 @@ package struct JSONCoder: Sendable {
     ///
     /// - Parameter isTagged: see ``ValueReader/isTagged``.
     /// - Throws: `unsupportedVersion` for bytes that are no such value.
-    package func decode(_ bytes: UnsafeRawBufferPointer, as role: ServiceSchema.Role, isTagged: Bool = false)
+    package func decode(
+        _ bytes: UnsafeRawBufferPointer, as role: ServiceSchema.Role, isTagged: Bool = false, isReadable: Bool = false
+    )
         throws(TriremeError) -> JSON
     {
         guard let inPlace = grammars[role.rawValue].inPlace(bytes, strangers: .drop) else {
@@ -45,7 +47,7 @@ package struct JSONCoder: Sendable {
             )
         }
         let layout = schema[role]
-        var reader = ValueReader(layout: layout, rest: inPlace[...], isTagged: isTagged)
+        var reader = ValueReader(layout: layout, rest: inPlace[...], isTagged: isTagged, isReadable: isReadable)
         return reader.item(layout.root)
     }
 }

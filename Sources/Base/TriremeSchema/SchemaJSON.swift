@@ -12,9 +12,12 @@ extension ServiceSchema {
             ("version", stored.version), ("transactionsVersion", stored.transactionsVersion),
             ("movesVersion", stored.movesVersion), ("streamsVersion", stored.streamsVersion),
         ].compactMap { name, number in number.map { JSON.Member(name: name, value: .integer($0)) } }
+        let migrations =
+            migratedVersions.isEmpty
+            ? [] : [JSON.Member(name: "migrations", value: .array(migratedVersions.map(JSON.integer)))]
         let roles = Role.allCases.map { JSON.Member(name: "\($0)", value: writer.reference(to: self[$0].root)) }
         return JSON.object(
-            [.init(name: "format", value: .string(Self.format))] + versions + roles + [
+            [.init(name: "format", value: .string(Self.format))] + [versions, migrations, roles].joined() + [
                 .init(name: "types", value: writer.table)
             ]
         ).text + "\n"
@@ -36,7 +39,7 @@ extension ServiceSchema {
                         nodes: nodes, version: version, transactionsVersion: top["transactionsVersion"]?.number,
                         movesVersion: top["movesVersion"]?.number, streamsVersion: top["streamsVersion"]?.number))
             else { throw SchemaReader.refusal("no Swift type has this form") }
-            self = schema
+            self = schema.with(migratedVersions: top["migrations"]?.items.compactMap(\.number) ?? [])
         } catch {
             throw TriremeError(
                 .invalidArgument,

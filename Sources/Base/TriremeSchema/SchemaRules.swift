@@ -1,6 +1,7 @@
 // Where a program's types accept more or less than the schema in force (PROTOCOL §21). Any thread.
 import Synchronization
 import TriremeConfiguration
+import TriremeStateMachine
 import TriremeTransactions
 import TriremeWire
 
@@ -30,11 +31,15 @@ import TriremeWire
         }
     }
 
-    package init(of own: ServiceSchema, under inForce: ServiceSchema) {
+    /// - Parameter keepsRetiredValues: whether the cluster version keeps an event that carries a retired value.
+    package init(of own: ServiceSchema, under inForce: ServiceSchema, keepsRetiredValues: Bool = true) {
         var (limits, losses) = ([ServiceSchema.Role: Grammar](), [ServiceSchema.Role: Loss]())
         for role in inForce.keptRoles {
             let difference = own.difference(from: inForce, in: role)
-            if difference.acceptsMore { limits[role] = Grammar(inForce[role]) }
+            if difference.acceptsMore {
+                limits[role] = Grammar(
+                    role == .event && keepsRetiredValues ? inForce.eventsWithRetiredValues : inForce[role])
+            }
             let valid = role == .reply ? inForce.withRetiredCases : inForce
             let loss = role == .reply ? own.difference(from: valid, in: role) : difference
             guard loss.acceptsLess, role != .event else { continue }
@@ -50,11 +55,12 @@ import TriremeWire
     /// What the program lacks, if the command or the step is valid and the program cannot execute it as the others did.
     package func obstacle(to command: UnsafeRawBufferPointer) -> String? {
         switch TransactionCoding.step(from: command) {
-        case .prepare(_, _, let parts): losses[.command]?.path(in: parts.map(\.bytes))
+        case .prepare(_, _, let parts), .prepareInTurn(_, _, let parts): losses[.command]?.path(in: parts.map(\.bytes))
         case .commit(_, let replies): losses[.reply]?.path(in: replies)
         // Their contents are in the state, so they may have any case.
-        case .handOver, .move(.freeze): losses[.move]?.paths
-        default: losses[.command]?.path(in: [Array(command)])
+        case .handOver, .handOverStream, .move(.freeze), .stream(.fragment), .stream(.freeze): losses[.move]?.paths
+        case .ask, .abort, .forget, .pause, .resume, .prolong, .move, .claim, .withdraw, .stream: nil
+        case nil: losses[.command]?.path(in: [Array(command)])
         }
     }
 }
@@ -68,6 +74,29 @@ package protocol SchemaFollower: AnyObject {
     func obey(_ rules: SchemaRules?)
     /// Says whether the cluster version lets locks have queues and readers. No batch is being executed meanwhile.
     func allow(queues: Bool)
+    /// Set before anything is restored or executed.
+    var terms: ServiceTerms { get set }
+    /// The versions that have a migration.
+    var migratedVersions: [Int] { get }
+    /// The last version for which the state machine was asked to migrate.
+    var lastMigration: Int { get }
+    var oldestVersion: Int { get }
+    /// The lowest version under which a transaction or a move waits for its outcome. No batch is being executed meanwhile.
+    var oldestOpenVote: Int? { get }
+    /// While set, the partition casts no new votes. No batch is being executed meanwhile.
+    var awaitsMigration: Bool { get set }
+}
+
+/// What a replica's settings mean for a typed service.
+package struct ServiceTerms {
+    package var provesSnapshots: Bool = false
+    package var acceptsLossyRestore: Bool = false
+    /// Whether the next restore may lose the values of retired fields.
+    package var dropsRetired: Bool = false
+    /// Any thread that executes may call it.
+    package var warn: (String) -> Void = { _ in }
+
+    package init() {}
 }
 
 /// A service's types, for code that is not generic.
@@ -79,11 +108,16 @@ package struct ServiceTypes: Sendable {
     /// The range of a command's key, or of a query's; `nil` for other bytes, and for a service without keys.
     package let range: @Sendable (UnsafeRawBufferPointer, _ isQuery: Bool) -> Int?
 
+    /// Makes a partition that can only restore a snapshot and give its digest.
+    package let blank: @Sendable () -> AnyStateMachine
+
     package init(
         schema: ServiceSchema, notice: @escaping @Sendable ([UInt8], Bool) -> ShardNotice?,
         bytes: @escaping @Sendable (ShardNotice, Bool) -> [UInt8],
-        range: @escaping @Sendable (UnsafeRawBufferPointer, Bool) -> Int?
+        range: @escaping @Sendable (UnsafeRawBufferPointer, Bool) -> Int?,
+        blank: @escaping @Sendable () -> AnyStateMachine
     ) {
+        self.blank = blank
         (self.schema, self.notice, self.bytes, self.range) = (schema, notice, bytes, range)
     }
 }

@@ -55,6 +55,14 @@ public struct ServiceSchema: Sendable {
         return ServiceSchema(stored) ?? self
     }
 
+    /// The versions with a migration. They stand where the first node could have retired fields, so that earlier releases read the schema.
+    var migratedVersions: [Int] { stored.nodes[0].retired.compactMap { Int($0) } }
+    package func with(migratedVersions: [Int]) -> ServiceSchema {
+        var stored = stored
+        stored.nodes[0].retired = migratedVersions.map(String.init)
+        return ServiceSchema(stored) ?? self
+    }
+
     package subscript(role: Role) -> TypeLayout { types[role.rawValue] }
     package func difference(from other: ServiceSchema, in role: Role) -> TypeDifference {
         TypeDifference(of: self[role], from: other[role], name: role.name)
@@ -66,7 +74,15 @@ public struct ServiceSchema: Sendable {
     /// change that older clients would notice.
     ///
     /// - Throws: `stateMachine`, with the type, the field and the remedy.
-    public func check(after earlier: ServiceSchema) throws(TriremeError) {
+    public func check(after earlier: ServiceSchema) throws(TriremeError) { try check(after: earlier, accepting: []) }
+
+    /// The same check, with exceptions for edits that only look like a change of meaning.
+    ///
+    /// - Parameter paths: fields whose new type you have examined, as the error names them, such as `State.balances`.
+    public func check(after earlier: ServiceSchema, accepting paths: Set<String>) throws(TriremeError) {
+        let meanings = meaningChanges(after: earlier).filter { !paths.contains($0.path) }.map {
+            $0.sentence + "; if no value changes its meaning, pass accepting: [\"\($0.path)\"]"
+        }
         let doubts = Role.messages.map { difference(from: earlier, in: $0) }.flatMap { difference in
             difference.lacking.map(Self.advice(lacking:))
                 + difference.relabeled.map {
@@ -78,6 +94,7 @@ public struct ServiceSchema: Sendable {
             ? "its newestVersion is \(stored.version), and was \(earlier.stored.version): never lower it"
             : conflict(with: earlier) ?? misfit(in: earlier, version: earlier.stored.version, isLatest: true)
                 ?? doubts.first ?? self[.state].undeclaredLoss(from: earlier[.state], name: Role.state.name)
+                ?? meanings.first
         guard let reason else { return }
         throw TriremeError(.stateMachine, "the service does not fit the earlier schema, since \(reason)")
     }
@@ -87,6 +104,48 @@ public struct ServiceSchema: Sendable {
     /// Why the same bytes would mean something else to two programs. A client needs no more than this.
     package func conflict(with other: ServiceSchema) -> String? {
         Role.messages.lazy.compactMap { difference(from: other, in: $0).conflict }.first
+    }
+
+    /// Only the service reads commands, queries and moves, so their keys may gain fields.
+    package func meaningChanges(after earlier: ServiceSchema, in roles: [Role] = Role.allCases) -> [MeaningChange] {
+        roles.flatMap { role in
+            MeaningChange.all(in: self[role], after: earlier[role], name: role.name, isState: role == .state).filter {
+                ![.widenedKey, .widenedElement].contains($0.kind) || [.reply, .answer, .event].contains(role)
+            }
+        }
+    }
+
+    /// Why a client with these types cannot use a service.
+    package func conflict(asClientOf service: ServiceSchema) -> String? {
+        if let conflict = conflict(with: service) { return conflict }
+        guard stored != service.stored else { return nil }
+        return service.meaningChanges(after: self, in: Role.messages).first {
+            $0.isCertain
+        }.map {
+            $0.kind != .widenedKey
+                ? $0.sentence : "the service has added \($0.path) to a key: give this program that field"
+        }
+    }
+
+    /// Whether a reply that another program has encoded means the same to this one.
+    package func readsReplies(of writer: ServiceSchema) -> Bool {
+        let difference = difference(from: writer, in: .reply)
+        guard difference.conflict == nil else { return false }
+        return stored.version == writer.stored.version || writer.keptRoles.contains(.reply)
+            || difference.relabeled.isEmpty && meaningChanges(after: writer, in: [.reply]).isEmpty
+    }
+
+    /// Whether the state has lost a field, whose initial value may not have been zero.
+    package var hasRetiredFields: Bool { hasRetired(in: [.structure]) }
+    package func hasRetired(in kinds: [TypeLayout.Kind]) -> Bool {
+        self[.state].reachable.contains { kinds.contains(types.kind(of: $0)) && !types.nodes[$0].retired.isEmpty }
+    }
+
+    /// The events, with the retired cases of the enums that commands or the state have too. Old values of those live on, such as a currency.
+    var eventsWithRetiredValues: TypeLayout {
+        var nodes = stored.nodes
+        for type in self[.command].reachable.union(self[.state].reachable) { nodes[type].retired = [] }
+        return TypeLayout(nodes, root: self[.event].root) ?? self[.event]
     }
 
     /// Why a member with these types would misread what was logged under an earlier schema.
@@ -105,6 +164,14 @@ public struct ServiceSchema: Sendable {
         for role in stored.version > inForce.stored.version ? inForce.keptRoles : Role.messages {
             let difference = difference(from: inForce, in: role)
             if let conflict = difference.conflict { return conflict }
+            // A program that runs with such an edit has it in the latest edition, and goes on.
+            if isLatest,
+                let change = meaningChanges(after: inForce, in: [role]).first(where: {
+                    $0.isCertain
+                })
+            {
+                return change.sentence
+            }
             if let path = difference.revived.first {
                 return
                     "the case \(path) was retired and removed: run the release without it, or give a new case another name"
@@ -119,6 +186,15 @@ public struct ServiceSchema: Sendable {
                 return
                     "\(path) is gone, and still in force: give every member a program that retires it and still has it, and remove it later"
             }
+        }
+        for step in Set(migratedVersions).symmetricDifference(inForce.migratedVersions).sorted() where step <= version {
+            guard step <= stored.version else {
+                return
+                    "version \(version) is in force, and its newestVersion is \(stored.version): start the newer release here"
+            }
+            return migratedVersions.contains(step)
+                ? "version \(step) has come into force without a migration: raise newestVersion, and give the migration that version"
+                : "its migration to version \(step) is gone: put it back as it was, less only the lines for fields that you have removed"
         }
         let features = [
             ("transactions", stored.transactionsVersion, inForce.stored.transactionsVersion),
@@ -143,6 +219,17 @@ public struct ServiceSchema: Sendable {
     }
     private static func advice(lacking path: String) -> String {
         "\(path) is missing: keep it, declare its new name as .renamed, or run the release that has it"
+    }
+
+    /// Whether two programs give the same versions their migrations, transactions, moves and streams.
+    package func agrees(with other: ServiceSchema, throughVersion last: Int) -> Bool {
+        func steps(_ schema: ServiceSchema) -> [Int?] {
+            [schema.stored.transactionsVersion, schema.stored.movesVersion, schema.stored.streamsVersion].map {
+                $0 ?? .max > last ? nil : $0
+            }
+                + schema.migratedVersions.filter { $0 <= last }
+        }
+        return steps(self) == steps(other)
     }
 
     /// Whether a member with these types decodes all that another one sends.

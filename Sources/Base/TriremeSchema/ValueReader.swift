@@ -8,6 +8,8 @@ struct ValueReader {
     var rest: ArraySlice<UInt8>
     /// A value that JSON has no type for stands in an object that names its type, as in `{"$bytes": "00ff"}`.
     var isTagged: Bool = false
+    /// A `UUID` gets its hyphens, and a `Date` becomes a text.
+    var isReadable: Bool = false
 
     /// A whole value, an element or a key takes at least one byte.
     mutating func item(_ type: Int) -> JSON {
@@ -44,6 +46,17 @@ struct ValueReader {
         case .structure, .represented:
             let start = rest
             let fields = node.members.map { JSON.Member(name: $0.name, value: value(Int($0.type))) }
+            if isReadable, layout.isUUID(type) {
+                let groups = [0..<4, 4..<6, 6..<8, 8..<10, 10..<16].map {
+                    hex(Array(start.prefix(16))[$0]).line.filter(\.isHexDigit)
+                }
+                return tagged("uuid", .string(groups.joined(separator: "-")))
+            }
+            if isReadable, layout.isDate(type), case .number(let seconds) = fields[0].value,
+                let text = DateText.text(seconds)
+            {
+                return tagged("date", .string(text))
+            }
             if layout.isUUID(type) { return tagged("uuid", hex(start.prefix(16))) }
             guard layout.isDecimal(type) else { return .object(fields) }
             var digits = fields[0].value.line.filter(\.isNumber)
@@ -87,6 +100,11 @@ extension TypeLayout {
     func isUUID(_ type: Int) -> Bool {
         nodes[type].name == "UUID" && leafNodes(of: type) == Array(repeating: Node(.unsigned, size: 1), count: 16)
     }
+    func isDate(_ type: Int) -> Bool {
+        nodes[type].members.map(\.name) == ["_time"] && nodes[type].name == "Date"
+            && leafNodes(of: type) == [Node(.float, size: 8)]
+    }
+
     func isDecimal(_ type: Int) -> Bool {
         nodes[type].name == "Decimal" && nodes[type].members.count == 3
             && leafNodes(of: type) == [Node(.unsigned, size: 16), Node(.signed, size: 1), Node(.bool)]

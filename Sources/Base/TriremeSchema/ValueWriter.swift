@@ -181,6 +181,17 @@ struct ValueWriter {
             bytes += decoded
             return
         }
+        if isTagged, layout.isDate(type), case .object(let members) = json, members.count == 1,
+            let text = members["$date"]
+        {
+            return try write(structure: text, as: type)
+        }
+        if layout.isDate(type), let text = json.numberText {
+            guard let seconds = DateText.seconds(text) else {
+                throw json.misfit("a time with its zone, such as \"2027-01-15T08:00:00Z\",")
+            }
+            return append(UInt128(seconds.bitPattern), bytes: 8)
+        }
         var values: [SettingsTree?] = []
         switch json {
         case .none where node.members.isEmpty: return

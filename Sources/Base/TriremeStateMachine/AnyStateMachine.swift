@@ -28,6 +28,8 @@ package class AnyStateMachine {
     package func endRestore() throws { fatalError("abstract") }
     package var digest: UInt64 { fatalError("abstract") }
     package var newestVersion: Int { fatalError("abstract") }
+    package var oldestCodeVersion: Int { fatalError("abstract") }
+    package func migrateState(toVersion version: Int) { fatalError("abstract") }
     package var schemaLink: AnyObject? { fatalError("abstract") }
     package func frozenCopy() -> (any FrozenState)? { fatalError("abstract") }
 }
@@ -68,6 +70,8 @@ final class StateMachineBox<Machine: StateMachine & ~Copyable>: AnyStateMachine 
     override func endRestore() throws { try machine.endRestore() }
     override var digest: UInt64 { machine.digest }
     override var newestVersion: Int { machine.newestVersion }
+    override var oldestCodeVersion: Int { machine.oldestCodeVersion }
+    override func migrateState(toVersion version: Int) { machine.migrateState(toVersion: version) }
     override var schemaLink: AnyObject? { machine.schemaLink }
     override func frozenCopy() -> (any FrozenState)? { machine.frozenCopy() as? any FrozenState }
 }

@@ -93,6 +93,15 @@ public protocol StateMachine: ~Copyable {
     /// as the old program did. Then an entry of the order switches all of them at the same command. 1 unless you say otherwise.
     var newestVersion: Int { get }
 
+    /// The oldest version whose behaviour this program still has; 1 unless you say otherwise.
+    ///
+    /// A replica executes nothing under an older one. It takes another member's snapshot instead, or ends and says why.
+    var oldestCodeVersion: Int { get }
+
+    /// Called once for each version from 2 on, when it comes into force: at the same place in the order at every replica. It must be
+    /// deterministic. If you wrap a `ServiceMachine`, pass this call on.
+    mutating func migrateState(toVersion version: Int)
+
     /// A number that replicas compare after the same slot to see that their states agree (`ReplicaStatus.divergence`).
     ///
     /// Keep it up to date in ``apply(_:replies:)``. One that walks the state pauses execution, and is read so rarely that it takes 1 % of a
@@ -179,6 +188,10 @@ extension StateMachine where Self: ~Copyable {
     ) { sessionEnded(session, reason: reason, at: moment) }
     /// By default, the state machine has only version 1.
     public var newestVersion: Int { 1 }
+    /// By default, the state machine still has all its versions.
+    public var oldestCodeVersion: Int { 1 }
+    /// By default, a new version leaves the state as it is.
+    public mutating func migrateState(toVersion version: Int) {}
     /// By default, ``snapshot(to:)`` writes the whole state in one call.
     public mutating func beginSnapshot(to writer: inout SnapshotWriter) throws -> SnapshotProgress {
         try snapshot(to: &writer)

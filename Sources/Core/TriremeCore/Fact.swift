@@ -31,6 +31,10 @@ public enum Fact {
     case writesLargeSnapshot(Bool)
     /// This replica lacks kept events that another member may still give.
     case copiesFeeds(Bool)
+    /// Whether this replica has a snapshot that a joiner may begin with.
+    case hasSnapshot(Bool)
+    /// The operator lets this replica offer no later version of the state machine; `nil` ends that.
+    case heldVersion(UInt16?)
     /// So many decided slots may follow the snapshot, where that is more than the entry history has room for.
     case historyReach(slots: UInt64)
     /// Whether a replica that may have forgotten a vote may ask to be readmitted.

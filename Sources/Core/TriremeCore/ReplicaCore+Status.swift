@@ -10,6 +10,8 @@ public struct StatusReports {
     var isRestoring = false
     var writesLargeSnapshot = false
     var copiesFeeds: Bool = false
+    var hasSnapshot: Bool = false
+    var heldVersion: UInt16 = .max
     /// This replica ends.
     var isLast = false
     /// Reads wait for echoes of the next status.
@@ -98,7 +100,7 @@ extension ReplicaCore {
         status.pointee.number = StatusNumber(generation, reports.counter)
         status.pointee.epoch = epoch
         status.pointee.width = width
-        status.pointee.knows = configuration.offers
+        status.pointee.knows = offers
         // A forgetful replica takes part in no ballot: whoever orders need not give way to one that it has noted.
         status.pointee.promise =
             acceptor.promiseIndex <= durable && !recalling.mayHaveLostVows && readmission.step != .whole
@@ -114,6 +116,7 @@ extension ReplicaCore {
         status.pointee.isIdle = rest.isIdle
         status.pointee.writesLargeSnapshot = reports.writesLargeSnapshot
         status.pointee.copiesFeeds = reports.copiesFeeds
+        status.pointee.hasSnapshot = reports.hasSnapshot
         status.pointee.waitedForData = acceptor.waitedForData
         status.pointee.votes = .none
         if mayVote, acceptor.runDurable >= acceptor.runFirst {

@@ -167,6 +167,8 @@ public struct ReplicaCore: ~Copyable {
         case .restoresSnapshot(let isRestoring): reports.isRestoring = isRestoring
         case .writesLargeSnapshot(let isWriting): reports.writesLargeSnapshot = isWriting
         case .copiesFeeds(let isCopying): reports.copiesFeeds = isCopying
+        case .hasSnapshot(let hasOne): reports.hasSnapshot = hasOne
+        case .heldVersion(let version): reports.heldVersion = version ?? .max
         case .historyReach(let slots): learner.history.reach = slots
         case .mayAskForReadmission(let isAllowed): readmission.isAllowed = isAllowed
         case .batchExists(let lane, let generation, let sequence): noteWanted(lane, generation, sequence)

@@ -4,6 +4,7 @@ import CTrireme
 import TriremeCore
 import TriremeRuntime
 import TriremeStateMachine
+import TriremeWire
 
 /// One or more workers over the partitions of a state. Without threads the reactor steps its one worker itself.
 ///
@@ -21,6 +22,7 @@ final class ExecutionCrew: @unchecked Sendable {
     let threads: Int
     let rules: ReplyRules
     let calls: CallNotes
+    let textKeys: TextKeyRule
     private let wake: @Sendable () -> Void
     private let idle: ExecutionIdle
     private var workers: [PartitionWorker] = []
@@ -66,6 +68,7 @@ final class ExecutionCrew: @unchecked Sendable {
         idle = settings.idle
         rules = settings.replies
         calls = settings.calls
+        textKeys = settings.textKeys
         jobs = .allocate(capacity: Self.places)
         jobs.initialize(repeating: ExecutionJob(call: MachineCall(.apply)), count: Self.places)
         let writers = Self.places * (state.count + 2)

@@ -44,6 +44,7 @@ struct ExecutionJob {
     var slot: UInt64 { call.slot }
     /// That of the ordered batch's first command.
     var position: OrderPosition { OrderPosition(slot: slot, index: origins.firstIndex) }
+    var endsSessions: Bool { judged?._withUnsafeGuaranteedRef { !$0.expired.isEmpty || !$0.closed.isEmpty } ?? false }
     var isReads: Bool { if case .reads = work { true } else { false } }
     var isDigest: Bool { if case .digest = work { true } else { false } }
 

@@ -3,6 +3,7 @@ import CTrireme
 import TriremeCore
 import TriremeRuntime
 import TriremeStateMachine
+import TriremeWire
 
 /// Works in steps that never wait, so that a thread, the reactor or a simulation can drive it.
 ///
@@ -81,7 +82,7 @@ final class PartitionWorker {
         guard canStep, let job = crew.job(next) else { return false }
         let since = trm_monotonic_nanoseconds()
         record.enter(job.pointee.call)
-        let isDone = execute(job)
+        let isDone = crew.textKeys.during { execute(job) }
         record.leave()
         if !job.pointee.isDigest { account.busyNanoseconds &+= trm_monotonic_nanoseconds() &- since }
         guard isDone else { return false }

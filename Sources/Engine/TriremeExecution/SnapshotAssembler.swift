@@ -12,6 +12,8 @@ final class SnapshotAssembler {
     private let schemas: SchemaWarden
     private let digests: StateDigests
     private let record: CallRecord
+    /// The oldest of the service that a start from the last snapshot would need.
+    private var version: Int = 1
     /// Whose pieces are being taken.
     @exclusivity(unchecked) private var turn: Int = 0
     /// Steps that the workers were given and have not done.
@@ -40,7 +42,7 @@ final class SnapshotAssembler {
     // MARK: Writing
 
     func begin(afterDigest number: UInt64, hasEnvelopes: Bool, hasHolds: Bool, _ handOver: HandOver) {
-        (turn, lastDigest) = (0, number)
+        (turn, lastDigest, version) = (0, number, schemas.neededVersion())
         section.begin(hasEnvelopes ? envelopes : nil, schema: schemas.snapshotBytes)
         feedWriter.begin(isThere: hasHolds)
         step(.beginSnapshot, handOver)
@@ -126,6 +128,7 @@ final class SnapshotAssembler {
     func omitEntries() { feedWriter.omitEntries() }
     func noteDurable() {
         feedWriter.noteDurable()
+        schemas.snapshotVersion = max(schemas.snapshotVersion, version)
         feeds.keeper?.noteDurableSnapshot()
     }
 
@@ -138,7 +141,7 @@ final class SnapshotAssembler {
         feeds.eventSum = 0
         feedReader.begin(feeds, slot: slot, isThere: hasHolds)
         sorter = SnapshotSorter()
-        try section.beginRestore(envelopes, schemas: schemas, isThere: hasEnvelopes)
+        try section.beginRestore(envelopes, schemas: schemas, slot: slot, isThere: hasEnvelopes)
         try record.during(.restore) { for partition in partitions { try partition.beginRestore() } }
     }
     /// - Parameter whenWhole: called once the partitions have their last piece.
@@ -156,6 +159,8 @@ final class SnapshotAssembler {
                 try partitions[partition].restore(bytes, isLast: isLast, version: schemas.version)
             }
         }
-        if isLast { whenWhole() }
+        guard isLast else { return }
+        schemas.snapshotVersion = schemas.neededVersion()
+        whenWhole()
     }
 }

@@ -1,6 +1,7 @@
 // Passes the engine's calls about snapshots on to the SnapshotAssembler, in their order with the batches. The reactor's thread.
 import TriremeRuntime
 import TriremeStateMachine
+import TriremeWire
 
 extension StateMachineHost {
     package func beginSnapshot() throws {
@@ -48,6 +49,6 @@ extension StateMachineHost {
         try snapshot.beginRestore(slot: slot, hasEnvelopes: hasEnvelopes, hasHolds: hasHolds)
     }
     package func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws {
-        try snapshot.restore(piece, isLast: isLast) { timerAt = state.nextTimer }
+        try textKeys.during { try snapshot.restore(piece, isLast: isLast) { timerAt = state.nextTimer } }
     }
 }

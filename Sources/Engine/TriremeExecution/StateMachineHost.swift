@@ -6,6 +6,7 @@ import TriremeConfiguration
 import TriremeCore
 import TriremeRuntime
 import TriremeStateMachine
+import TriremeWire
 
 /// How a host may use threads.
 package struct ExecutionSettings {
@@ -25,6 +26,8 @@ package struct ExecutionSettings {
     package var calls = CallNotes()
     package var feeds = FeedSettings()
     package var schemas = SchemaSettings()
+    /// The host sets it.
+    var textKeys: TextKeyRule = TextKeyRule { _ in }
     package init(_ choice: ExecutionChoice) { self.choice = choice }
 }
 
@@ -39,6 +42,7 @@ package final class StateMachineHost: Application {
     @exclusivity(unchecked) private var shared = SharedProcessors()
     @exclusivity(unchecked) private var replies: ReplyWriter
     private let rules: ReplyRules
+    let textKeys: TextKeyRule
     /// Of the calls that this thread makes itself.
     private let record: CallRecord
     @exclusivity(unchecked) private var trimAt: UInt64 = 0
@@ -79,7 +83,9 @@ package final class StateMachineHost: Application {
     package init(_ state: StateMachines, sink: any ReplySink, execution settings: ExecutionSettings) {
         self.state = state
         self.sink = sink
-        self.settings = settings
+        var settings = settings
+        settings.textKeys = TextKeyRule { [tell = settings.schemas.tell] in tell(.warning($0)) }
+        (self.settings, textKeys) = (settings, settings.textKeys)
         choice = settings.choice
         rules = settings.replies
         feeds = Feeds(settings.feeds)
@@ -92,6 +98,11 @@ package final class StateMachineHost: Application {
         snapshot = SnapshotAssembler(
             state, envelopes, feeds, schemas, digests, record, usesThreads: settings.worksBeside)
         schemas.drain = { [unowned self] in drain() }
+        schemas.migrating = { [unowned self] calls in
+            drain()
+            record.during(.migration) { textKeys.during(calls) }
+            timerAt = state.nextTimer
+        }
         useThreads(choice.threads)
     }
     /// One state machine on the caller's thread.
@@ -122,7 +133,7 @@ package final class StateMachineHost: Application {
         // No gateway waits for it, and the bytes of a note are not for the state machine.
         var batch = batch
         batch.stride = 0
-        return !hasEnvelopes
+        return !hasEnvelopes || schemas.isPaused
             || execute(batch, UnsafeRawBufferPointer(start: nil, count: 0), slot, timestamp, isOwn: false)
     }
     private func execute(
@@ -139,9 +150,9 @@ package final class StateMachineHost: Application {
             takesSubstitutes: envelopes.level >= Versions.schemaLevel)
         if !hasEnvelopes, timestamp >= timerAt { hasLateTimer = true }
         envelopes.judge(&job, batch)
-        guard schemas.admits(job) else { return true }
+        guard schemas.admits(job, isTimerDue: isTimerDue(at: timestamp)) else { return true }
         guard let crew else {
-            executeHere(job)
+            textKeys.during { executeHere(job) }
             return true
         }
         handedBatches += 1
@@ -151,6 +162,11 @@ package final class StateMachineHost: Application {
         executed = 0
         return true
     }
+    private func isTimerDue(at time: UInt64) -> Bool {
+        drain()
+        return hasEnvelopes && state.nextTimer <= time
+    }
+
     private func executeHere(_ job: ExecutionJob) {
         let since = choice.mayChange ? trm_monotonic_nanoseconds() : 0
         let machine = state.machines[0]
@@ -204,7 +220,9 @@ package final class StateMachineHost: Application {
         record.enter(call)
         job.forEachCall(reads.payload, count: reads.count, origins: job.origins, record) { queries in
             replies.beginBatch(count: queries.count, isWanted: true, excess: job.excess)
-            if !job.isWithdrawn(queries) { state.machines[0].answer(queries: queries, replies: &replies) }
+            if !job.isWithdrawn(queries) {
+                textKeys.during { state.machines[0].answer(queries: queries, replies: &replies) }
+            }
             replies.check(rules, slot: reads.slot)
             if job.isRemote { replies.finishAll() }
             _ = replies.endBatch()
@@ -314,11 +332,26 @@ package final class StateMachineHost: Application {
             drain()
             for follower in state.followers { follower.allow(queues: level >= Versions.queueLevel) }
         }
+        if (level >= Versions.historyLevel) != schemas.hasHistoryLevel {
+            drain()
+            (schemas.hasHistoryLevel, textKeys.isFormer) = (
+                level >= Versions.historyLevel, level < Versions.historyLevel
+            )
+        }
         envelopes.level = level
         if level >= Versions.feedFileLevel { feeds.useFiles() }
     }
     package var nextTimer: UInt64 {
-        hasEnvelopes && handedBatches == 0 && !snapshot.isRestoring ? min(timerAt, envelopes.nextCheckAt) : .max
+        hasEnvelopes && handedBatches == 0 && !snapshot.isRestoring && !schemas.isPaused
+            ? min(timerAt, envelopes.nextCheckAt) : .max
+    }
+
+    /// Runs the program's migrations on a state that belongs to no cluster. Returns why a replica would end.
+    package func tryMigrations() -> String? {
+        // A restored cluster migrates under the newest cluster version.
+        textKeys.isFormer = false
+        schemas.migrate(to: state.newestVersion, waitsForVotes: false)
+        return schemas.takeObjection()
     }
 
     package func skipOwn(batches count: Int) {

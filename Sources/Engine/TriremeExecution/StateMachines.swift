@@ -31,6 +31,8 @@ package struct StateMachines {
         machines = (0..<partitions).map { AnyStateMachine.make(partition($0)) }
         router = TypedRouter<Machine>()
     }
+    /// Partitions that only restore a snapshot, so nothing is routed.
+    package init(blank machines: [AnyStateMachine]) { (self.machines, router) = (machines, nil) }
     /// For partitions whose type cannot route, because its functions are only known at run time.
     package init(_ machines: [AnyStateMachine], routing: some PartitionRouting) {
         self.machines = machines
@@ -47,7 +49,19 @@ package struct StateMachines {
 
     package var count: Int { machines.count }
     package var newestVersion: Int { machines[0].newestVersion }
+    package var oldestVersion: Int { followers.first?.oldestVersion ?? machines[0].oldestCodeVersion }
     var followers: [any SchemaFollower] { machines.compactMap { $0.schemaLink as? any SchemaFollower } }
+    /// Why the versions that the state machine declares contradict each other.
+    package var contradiction: String? {
+        guard newestVersion > 0 else { return nil }
+        if !(1...newestVersion).contains(oldestVersion) {
+            return
+                "oldestVersion is \(oldestVersion), and must be from 1 to newestVersion, \(newestVersion): correct one of them"
+        }
+        return followers.first?.migratedVersions.first { $0 < 2 || $0 > newestVersion }.map {
+            "the service has a migration to version \($0), and its newestVersion is \(newestVersion): give each migration a version from 2 on, and raise newestVersion to it"
+        }
+    }
     /// `nil` unless it is a typed service.
     package var types: ServiceTypes? { followers.first?.types }
     package var digest: UInt64 { machines.reduce(0) { $0 &+ $1.digest } }

@@ -118,6 +118,8 @@ public struct LastState: ~Copyable {
         while recovered.core.executor.slot < slot, let step = recovered.core.nextExecution() {
             guard case .batches(let slot, let lane, let generation, let first, let last, let timestamp) = step else {
                 application.use(recovered.core.executor.cut.versions)
+                application.schemaKeeper?.endSlot()
+                try heedSchema(of: application)
                 continue
             }
             for sequence in first...last {
@@ -133,6 +135,7 @@ public struct LastState: ~Copyable {
                         try heedSchema(of: application)
                     }
                     _ = application.executeEmpty(batch, slot: slot, timestamp: timestamp)
+                    try heedSchema(of: application)
                     continue
                 }
                 let payload = try directory.read(batch, at: cell.pointee.offset, into: frame)
@@ -153,7 +156,9 @@ public struct LastState: ~Copyable {
     }
 
     private func heedSchema(of application: any Application) throws(StorageError) {
-        if let reason = application.schemaKeeper?.takeObjection() { throw StorageError(.stateMachine, reason) }
+        if let reason = application.schemaKeeper?.takeObjection() ?? application.schemaKeeper?.obstacle {
+            throw StorageError(.stateMachine, reason)
+        }
         guard application.schemaKeeper?.doubtsState == true else { return }
         throw StorageError(.stateMachine, SchemaDesk.doubt + ": use the program that had the first schema's types")
     }

@@ -32,6 +32,8 @@ struct Call: ParsableCommand {
     var key: String?
     @Flag(help: "The key is bytes, as pairs of hexadecimal digits.")
     var hex: Bool = false
+    @Flag(help: "Print a UUID with its hyphens, and a Date as a text such as 2027-01-15T08:00:00Z.")
+    var readable: Bool = false
     @Option(help: ArgumentHelp("How long to wait for each reply.", valueName: "seconds"))
     var timeout: Double = 10
     @Flag(help: "Use TLS. A user or a certificate implies it.")
@@ -49,7 +51,7 @@ struct Call: ParsableCommand {
     }
 
     private var shardKey: ShardKey? {
-        guard hex, let key else { return key.map { ShardKey($0) } }
+        guard hex, let key else { return key.map { ShardKey(utf8: $0) } }
         let digits = key.compactMap { $0.isASCII ? $0.hexDigitValue : nil }
         guard digits.count == key.count, digits.count % 2 == 0 else { return nil }
         return ShardKey(stride(from: 0, to: digits.count, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) })
@@ -116,7 +118,7 @@ struct Call: ParsableCommand {
         }
         do throws(TriremeError) {
             let value = try reply.span.bytes.withUnsafeBytes { (reply) throws(TriremeError) in
-                try coder.decode(reply, as: query ? .answer : .reply)
+                try coder.decode(reply, as: query ? .answer : .reply, isReadable: readable)
             }
             try Self.show(value.line + "\n")
         } catch {

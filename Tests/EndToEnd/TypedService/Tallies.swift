@@ -6,7 +6,7 @@ struct Everything {
     var small: Int8, large: UInt64, huge: Int128, ratio: Double, flag: Bool
     var text: String, bytes: [UInt8], numbers: [Int32], tags: Set<String>
     var byName: [String: Int], byNumber: [Int: String], byBytes: [[UInt8]: Bool]
-    var maybe: Int?, pair: (Int, String), id: UUID, price: Decimal
+    var maybe: Int?, pair: (Int, String), id: UUID, price: Decimal, due: Date
 }
 
 struct Tallies: MovableService {
@@ -30,9 +30,9 @@ struct Tallies: MovableService {
     var totals: [String: Int] = [:]
 
     static func key(of command: Command) -> ShardKey {
-        if case .add(let key, _, _) = command { ShardKey(key) } else { "" }
+        if case .add(let key, _, _) = command { ShardKey(text: key) } else { "" }
     }
-    static func key(ofQuery key: String) -> ShardKey { ShardKey(key) }
+    static func key(ofQuery key: String) -> ShardKey { ShardKey(text: key) }
 
     mutating func execute(_ command: Command, in context: inout Context) -> Reply {
         switch command {
@@ -52,8 +52,8 @@ struct Tallies: MovableService {
     }
 
     func contents(of ranges: KeyRanges, in context: borrowing Context) -> [String: Int] {
-        totals.filter { ranges.contains(ShardKey($0.key)) }
+        totals.filter { ranges.contains(ShardKey(text: $0.key)) }
     }
-    mutating func remove(_ ranges: KeyRanges) { totals = totals.filter { !ranges.contains(ShardKey($0.key)) } }
+    mutating func remove(_ ranges: KeyRanges) { totals = totals.filter { !ranges.contains(ShardKey(text: $0.key)) } }
     mutating func insert(_ contents: [String: Int]) { totals.merge(contents) { _, new in new } }
 }

@@ -30,8 +30,8 @@ struct Exchange: TransactionalService, Sendable {
     enum Event: Equatable { case moved(RangeChange) }
     var orders: LargeSortedDictionary<UInt64, Order> = [:]
 
-    static func key(of order: Order) -> ShardKey { ShardKey(order.symbol) }
-    static func key(ofQuery symbol: String) -> ShardKey { ShardKey(symbol) }
+    static func key(of order: Order) -> ShardKey { ShardKey(text: order.symbol) }
+    static func key(ofQuery symbol: String) -> ShardKey { ShardKey(text: symbol) }
     func answer(_ symbol: String) -> Int {
         orders.reduce(0) { $0 + ($1.value.symbol == symbol ? $1.value.quantity : 0) }
     }
@@ -42,7 +42,7 @@ struct Exchange: TransactionalService, Sendable {
 
     mutating func execute(_ order: Order, in context: inout Context) -> UInt64 {
         orders[order.id] = order
-        context.noteChange(to: order.id, of: ShardKey(order.symbol))
+        context.noteChange(to: order.id, of: ShardKey(text: order.symbol))
         return order.id
     }
 
@@ -57,7 +57,7 @@ struct Exchange: TransactionalService, Sendable {
 
 extension Exchange: StreamableService {
     func parts(of ranges: KeyRanges, from first: UInt64, limit: Int) -> [UInt64] {
-        let own = orders.entries(from: first).lazy.filter { ranges.contains(ShardKey($0.value.symbol)) }
+        let own = orders.entries(from: first).lazy.filter { ranges.contains(ShardKey(text: $0.value.symbol)) }
         return Array(own.map(\.key).prefix(limit))
     }
     func contents(ofParts parts: [UInt64], version: Int) -> [Order] { parts.compactMap { orders[$0] } }

@@ -26,8 +26,8 @@ import TriremeServer
         typealias Event = String
         var counts: [String: Int] = [:]
 
-        static func key(of name: String) -> ShardKey { ShardKey(name) }
-        static func key(ofQuery name: String) -> ShardKey { ShardKey(name) }
+        static func key(of name: String) -> ShardKey { ShardKey(text: name) }
+        static func key(ofQuery name: String) -> ShardKey { ShardKey(text: name) }
         mutating func execute(_ name: String, in context: inout Context) -> Int {
             counts[name, default: 0] += 1
             context.emit(name)

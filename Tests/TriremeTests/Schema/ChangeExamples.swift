@@ -1,4 +1,4 @@
-// The code of docs/coding/changes.md.
+// The code of docs/coding/changes.md and new-versions.md.
 import Foundation
 import Testing
 import Trireme
@@ -16,6 +16,33 @@ import Trireme
 
         mutating func execute(_ command: Command, in context: inout Context) {}
     }
+    struct Wallets: MigratingService {
+        /// The balances under version 1. Version 2 keeps this empty.
+        var euros: [Int: Int] = [:]
+        var cents: [Int: Int] = [:]
+
+        static var newestVersion: Int { 2 }
+        static var migrations: [Int: StateMigration] {
+            [2: { state in (state.cents, state.euros) = (state.euros.mapValues { $0 &* 100 }, [:]) }]
+        }
+
+        mutating func execute(_ deposit: (account: Int, euros: Int), in context: inout Context) {
+            guard context.version >= 2 else {
+                euros[deposit.account, default: 0] &+= deposit.euros
+                return
+            }
+            cents[deposit.account, default: 0] &+= deposit.euros &* 100
+        }
+        func answer(_ account: Int) -> Int { cents[account] ?? euros[account, default: 0] &* 100 }
+    }
+
+    @Test func theWalletsKeepTheirBalance() throws {
+        var machine = try ServiceMachine(Wallets(euros: [7: 3]))
+        machine.migrateState(toVersion: 2)
+        let migrated = machine.service
+        #expect(migrated.answer(7) == 300 && migrated.euros.isEmpty)
+    }
+
     private struct Released: ReplicatedService {
         enum Command { case deposit(account: Int, cents: Int) }
         var balances: [Int: Int] = [:]

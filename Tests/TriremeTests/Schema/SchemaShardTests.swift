@@ -88,6 +88,23 @@ private enum Retiring: Release {
     static func counts(in contents: New.Contents) -> [Int: Int] { contents.counts }
 }
 
+/// Replies with the version in force.
+private struct Deposits<Books: ShopBooks>: TransactionalService, MigratingService, Sendable {
+    var books = Books()
+    static var oldestVersion: Int { Books.versions.lowerBound }
+    static var newestVersion: Int { Books.versions.upperBound }
+    static var migrations: [Int: StateMigration] { newestVersion > 1 ? [2: { $0.books.migrate() }] : [:] }
+    static func key(of euros: Int) -> ShardKey { ShardKey(euros) }
+    static func key(ofQuery account: Int) -> ShardKey { ShardKey(account) }
+    func prepare(_ euros: Int, in context: borrowing Context) -> Vote { .yes(euros) }
+    mutating func commit(_ euros: Int, replies: [Int], in context: inout Context) { _ = execute(euros, in: &context) }
+    mutating func execute(_ euros: Int, in context: inout Context) -> Int {
+        books.add(euros, to: 7, version: context.version)
+        return context.version
+    }
+    func answer(_: Int) -> Int { books.totalCents }
+}
+
 extension ShardHostTests {
     @Suite struct ChangedTypes {
         private let low = (0...).first { ShardKey($0).range < KeyRange.count / 2 }!
@@ -134,6 +151,59 @@ extension ShardHostTests {
             _ = try await shard.raw.submit(
                 steps.encode(.commit(header.id, replies: [.seen, .greeted].map(Wire<New.Reply>().encode))))
             #expect(try await shard.query(low) == 1)
+        }
+
+        @Test func aMigrationWaitsForAnOpenVote() async throws {
+            let cluster = TestCluster(members: 1)
+            let old = try await cluster.found(Deposits<Shops.InEuros>())[0]
+            let steps = try ServiceWires<Deposits<Shops.InEuros>>().steps
+            let deadline = UInt64(Date().timeIntervalSince1970 + 14) * 1_000_000
+            let header = TransactionHeader(
+                id: .random(), members: [0, 1].map { .init(shard: $0, deadline: deadline) }, commandCount: 2)
+            let part = TransactionPart(index: 0, bytes: try Wire().encode(5))
+            _ = try await old.raw.submit(steps.encode(.prepare(header, member: 0, commands: [part])))
+            var new = try await cluster.restart(0, as: Deposits<Shops.InBoth>())
+            try await cluster.awaitEdition(2)
+            try await new.raw.snapshot()
+            #expect(
+                await thrown { try await cluster.restart(0, as: Deposits<Shops.InCents>()) }?.message.contains(
+                    "open transaction of version 1") == true)
+            new = try await cluster.restart(0, as: Deposits<Shops.InBoth>())
+            #expect(try await new.submit(1) == 1)
+            _ = try await new.raw.submit(steps.encode(.commit(header.id, replies: [part.bytes, part.bytes])))
+            #expect(try await new.submit(2) == 2)
+            try await new.raw.snapshot()
+            #expect(try await cluster.restart(0, as: Deposits<Shops.InCents>()).query(0) == 800)
+        }
+
+        @Test func aPrepareThatHasWaitedNeedsItsCaseToo() throws {
+            let rules = SchemaRules(of: try ServiceSchema(Visits<Old>.self), under: try ServiceSchema(Visits<New>.self))
+            let header = TransactionHeader(id: .random(), members: [.init(shard: 0, deadline: 1)], commandCount: 1)
+            let part = TransactionPart(index: 0, bytes: try Wire<New.Command>().encode(.greet(1)))
+            let step = try ServiceWires<Visits<New>>().steps.encode(.prepareInTurn(header, member: 0, commands: [part]))
+            #expect(step.withUnsafeBytes(rules.obstacle) == "Command.greet")
+        }
+
+        @Test func aSnapshotWithAWaitingPrepareNeedsItsCase() throws {
+            var machine = try ServiceMachine(Visits<New>())
+            (machine.schemaLink as? any SchemaFollower)?.allow(queues: true)
+            let steps = try [New.Command.visit(1), .greet(1)].map { command in
+                let header = TransactionHeader(
+                    id: .random(), members: [0, 1].map { .init(shard: $0, deadline: 10_000_000) }, commandCount: 2)
+                let part = TransactionPart(index: 0, bytes: try Wire().encode(command))
+                return try ServiceWires<Visits<New>>().steps.encode(.prepareInTurn(header, member: 0, commands: [part]))
+            }
+            var replies = ReplyWriter()
+            machine.apply(CommandBatch(steps), replies: &replies)
+            var writer = SnapshotWriter()
+            try machine.snapshot(to: &writer)
+            let bytes = writer.withBytes { Array($0) }
+            let error = #expect(throws: TriremeError.self) {
+                var older = try ServiceMachine(Visits<Old>())
+                var reader = SnapshotReader(bytes)
+                try older.restore(from: &reader)
+            }
+            #expect(error?.message.contains("with a case that this program lacks") == true)
         }
 
         @Test func aMemberNeedsEveryReplyThatACommitMayCarry() throws {

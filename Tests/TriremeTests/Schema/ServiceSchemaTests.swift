@@ -102,6 +102,107 @@ import TriremeExecution
         #expect(try complaint(Holding<Tills.Removed>.self, after: Holding<Tills.Retiring>.self) == nil)
     }
 
+    @Test func anEditThatKeepsTheBytesAndChangesTheirMeaningIsRefused() throws {
+        struct Typed<Command: Sendable, Event: Sendable, State>: ReplicatedService {
+            var state: State?
+            mutating func execute(_ command: Command, in context: inout Context) {}
+        }
+        struct Purse: Hashable, Evolving {
+            var account: Int, name: String?
+            static var edits: [TypeEdit] { [.added("name")] }
+        }
+        struct Money { var raw: Int }
+        typealias Pair = (Shops.Account, Shops.Euros)
+        typealias Table = LargeDictionary<Int, Int>
+        typealias Totals = [Shops.Narrow: Int]
+        let base = Typed<(Pair, due: Double), Totals, Table>.self
+        let edits: [(any ReplicatedService.Type, complaint: String?, runs: Bool)] = [
+            (
+                Typed<((Shops.Euros, Shops.Account), due: Double), Totals, Table>.self,
+                "had the type Account, and has Euros", false
+            ),
+            (
+                Typed<((Shops.Euros, Shops.Euros), due: Double), Totals, Table>.self,
+                "had the type Account, and has Euros", true
+            ),
+            (Typed<((Shops.Account, Money), due: Double), Totals, Table>.self, nil, true),
+            (Typed<((Int, Int), due: Double), Totals, Table>.self, nil, true),
+            (Typed<(Pair, due: Date), Totals, Table>.self, "Command.due was a number, and is a Date", false),
+            (Typed<(Pair, due: Double), [Purse: Int], Table>.self, "Event[].key.name is added to a key", false),
+            (
+                Typed<(Pair, due: Double), Totals, LargeSortedDictionary<Int, Int>>.self,
+                "State.state was a LargeDictionary", true
+            ),
+        ]
+        for (service, expected, runs) in edits {
+            let (found, schema) = (try complaint(service, after: base), try ServiceSchema(service))
+            #expect(expected.map { found?.contains($0) == true } ?? (found == nil), "\(found ?? "")")
+            #expect(try (schema.misfit(in: ServiceSchema(base), version: 1, isLatest: true) == nil) == runs)
+            if runs { try schema.check(after: ServiceSchema(base), accepting: ["State.state", "Command.0.0"]) }
+        }
+        #expect(
+            try ServiceSchema(base).conflict(asClientOf: ServiceSchema(edits[5].0))?.contains(
+                "give this program that field") == true)
+    }
+
+    private enum Buyer { struct ID { var raw: Int } }
+    private enum Seller { struct ID { var raw: Int } }
+
+    @Test func namesakesAndReorderedKeysAndLateMigrationsAreSeen() throws {
+        enum Rising: Comparable { case low, high }
+        enum Falling: Comparable { case high, low }
+        struct Unmigrated: ReplicatedService {
+            typealias Event = Shops.Plain
+            var books = Shops.InBoth()
+            static var newestVersion: Int { 2 }
+            mutating func execute(_ command: Shops.Plain, in context: inout Context) {}
+            func answer(_: Int) -> Int { 0 }
+        }
+        enum Of<Owner> { struct ID { var raw: Int } }
+        struct ID { var raw: Int }
+        enum Before { case buy(Buyer.ID) }
+        enum After {
+            case buy(Buyer.ID)
+            case sell(ID)
+        }
+        #expect(try complaint(Holding<After>.self, after: Holding<Before>.self) == nil)
+        #expect(
+            try complaint(
+                Holding<(Of<Seller>.ID, Of<Buyer>.ID)>.self, after: Holding<(Of<Buyer>.ID, Of<Seller>.ID)>.self)?
+                .contains("the type Of<Buyer>.ID") == true)
+        let migrated = Shops.Service<Shops.Plain, Shops.InBoth>.self
+        let first = try ServiceSchema(Shops.Service<Shops.Plain, Shops.InEuros>.self)
+        #expect(
+            try SchemaChoice.next(
+                among: [ServiceSchema(Unmigrated.self), ServiceSchema(migrated)], inForce: (first, 1)) == nil)
+        #expect(
+            try complaint(Holding<(Seller.ID?, Buyer.ID?)>.self, after: Holding<(Buyer.ID?, Seller.ID?)>.self)?
+                .contains("had the type Buyer.ID") == true)
+        #expect(
+            try complaint(
+                Holding<LargeSortedDictionary<Falling, Int>>.self,
+                after: Holding<LargeSortedDictionary<Rising, Int>>.self)?.contains("another order") == true)
+        #expect(try complaint(migrated, after: Unmigrated.self)?.contains("without a migration") == true)
+        #expect(try complaint(Unmigrated.self, after: migrated)?.contains("version 2 is gone") == true)
+    }
+
+    @Test func datesAndUUIDsHaveTheirUsualFormsOnRequest() throws {
+        let coder = JSONCoder(try ServiceSchema(Holding<(id: UUID, at: Date)>.self))
+        let id = UUID()
+        func line(_ time: String) -> String { #"{"id": "\#(id.uuidString.lowercased())", "at": \#(time)}"# }
+        let bytes = try Wire().encode((id: id, at: Date(timeIntervalSince1970: 1_800_000_000.25)))
+        let forms = [#""2027-01-15T08:00:00.250Z""#, #"{"_time": 821692800.25}"#, #""2027-01-15 02:30:00.25-05:30""#]
+        for form in forms { #expect(try coder.encode(Array(line(form).utf8), as: .command) == bytes) }
+        #expect(
+            try bytes.withUnsafeBytes { try coder.decode($0, as: .command, isReadable: true).line } == line(forms[0]))
+        #expect(try bytes.withUnsafeBytes { try coder.decode($0, as: .command).line }.contains("_time"))
+        for wrong in [#""2027-02-30T08:00:00Z""#, #""2027-01-15T08:00:00""#, "1800000000"] {
+            #expect(
+                #expect(throws: TriremeError.self) { try coder.encode(Array(line(wrong).utf8), as: .command) }?.message
+                    .contains("with its zone") == true)
+        }
+    }
+
     @Test func theLargestOfferThatAllKnowComesIntoForce() throws {
         let (first, grown) = (try ServiceSchema(Tills.First.self), try ServiceSchema(Tills.Grown.self))
         let (swapped, retiring) = (

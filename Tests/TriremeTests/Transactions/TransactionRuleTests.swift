@@ -156,9 +156,15 @@ import TriremeShards
         #expect(count.verdict == .abort(.abandoned, shard: 1) && other.verdict == .commit(replies: [[1]]))
     }
 
+    @Test func allSpellingsOfATextHaveOneShardAndOneLock() {
+        let (composed, apart) = ("Jos\u{e9}", "Jose\u{301}")
+        #expect(ShardKey(text: apart) == ShardKey(text: composed) && ShardKey(text: apart) == ShardKey(utf8: composed))
+        #expect(ShardKey(utf8: apart) == ShardKey(Array(apart.utf8)) && ShardKey(utf8: apart) != ShardKey(text: apart))
+    }
+
     @Test func aNumberIsTheKeyOfItsDigits() {
         for number in [0, 7, -7, 10, Int128(Int64.min), Int128(Int64.max), .max] {
-            #expect(ShardKey(number) == ShardKey("\(number)"))
+            #expect(ShardKey(number) == ShardKey(utf8: "\(number)"))
         }
     }
 

@@ -29,6 +29,8 @@ package final class ReplicaControl: @unchecked Sendable {
     private var lastSnapshotRequest: UInt64 = 0
     private var barriers = Tickets<(errand: BarrierErrand, since: ContinuousClock.Instant)>()
     private var images = Tickets<ImageErrand>()
+    private var trials: Tickets<BackupTrial> = Tickets()
+    private var lastTrial: BackupTrial?
 
     package init(_ host: ReplicaHost, directory: String, logger: Logger, lead: HostLead?) {
         (replica, configuration, self.directory, self.logger, self.lead) = (
@@ -48,7 +50,7 @@ package final class ReplicaControl: @unchecked Sendable {
             return
         }
         socket.serve(milliseconds: milliseconds) { request in
-            try queue.sync { try answerAndLog(request, from: socket.caller) }
+            try queue.sync { try answerTrial(Self.words(request)) ?? answerAndLog(request, from: socket.caller) }
         } follow: { request, connection in
             guard let stream = queue.sync(execute: { stream(after: Self.words(request)) }) else { return }
             let kept = fcntl(connection, F_DUPFD_CLOEXEC, 0)
@@ -129,6 +131,10 @@ package final class ReplicaControl: @unchecked Sendable {
         case "snapshot-bytes" where words.count == 1:
             try host.checkBackupSource(refusesOutvoted: true)
             return "yes"
+        case "hold-upgrades", "release-upgrades":
+            guard !host.isWitness || lead == nil else { return "witness" }
+            try host.set(holdsUpgrades: words[0] == "hold-upgrades")
+            return "\(ReplicaStatus(host.board.report).stateMachineVersion)"
         case "readmit":
             guard report.members[report.me].isAcceptor else {
                 return "this replica is a learner, so nothing was changed"
@@ -168,6 +174,27 @@ package final class ReplicaControl: @unchecked Sendable {
         default: break
         }
         throw ControlError("\"\(words.joined(separator: " "))\" is not understood by this program")
+    }
+
+    /// A path as one word of a request.
+    package static func word(ofPath path: String) -> String {
+        absolute(path).utf8.map { "\($0)" }.joined(separator: ",")
+    }
+
+    /// Only the socket takes these requests, since they name files of this host. Returns `nil` for others.
+    private func answerTrial(_ words: [String]) throws -> String? {
+        guard words.count > 1, let host = replica else { return nil }
+        if words[0] == "backup-loaded" { return try trials.find(words[1]).outcome?.get() == nil ? "no" : "yes" }
+        guard words[0] == "load-backup" else { return nil }
+        guard lastTrial == nil || lastTrial?.outcome != nil else {
+            throw ControlError("this replica is loading another backup: try again later")
+        }
+        let paths = words.dropFirst().map {
+            String(decoding: $0.split(separator: ",").compactMap { UInt8($0) }, as: UTF8.self)
+        }
+        let trial = try BackupTrial(of: paths[0], keyFile: paths.dropFirst().first, at: host)
+        lastTrial = trial
+        return trials.add(trial)
     }
 
     private func askForSnapshot(at host: ReplicaHost) -> String {

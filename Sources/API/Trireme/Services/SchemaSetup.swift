@@ -8,6 +8,8 @@ extension SchemaSettings {
     init(for machine: StateMachines, _ configuration: Configuration, directory: String) throws(TriremeError) {
         self.init()
         board = machine.types.map(SchemaBoard.init)
+        (provesSnapshots, acceptsLossyRestore) = (configuration.durability == .disk, configuration.acceptsLossyRestore)
+        cluster = configuration.clusterID.high ^ configuration.clusterID.low
         let file = SchemaFile(in: directory)
         // Without a log the replica has no past, and its cluster may have none either.
         guard configuration.durability == .disk else { return }
@@ -19,7 +21,7 @@ extension SchemaSettings {
     }
 
     mutating func keep(in directory: String, of cluster: ClusterID, tell: @escaping @Sendable (LogLine) -> Void) {
-        (self.tell, self.cluster) = (tell, cluster.high ^ cluster.low)
+        self.tell = tell
         remember = { memory in
             let file = SchemaFile(in: directory)
             guard !file.write(memory, of: cluster) else { return }

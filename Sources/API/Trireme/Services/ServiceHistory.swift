@@ -39,6 +39,9 @@ package struct ServiceHistory {
         let comparesTypes = schema == nil && role != .witness
         contents = try ContentsHistory(of: Service.self, directory: directory, comparesTypes: comparesTypes)
         var change: String?
+        // The replica then executes nothing from its own initial state.
+        let mayBeginOtherwise =
+            (schema != nil || role == .witness) && (Service.oldestVersion > 1 || wires.schema.hasRetiredFields)
         let bytes = try file.read()
         do {
             if let bytes { content = try Wire().decode(bytes) }
@@ -48,7 +51,9 @@ package struct ServiceHistory {
                 where comparesTypes && change == nil {
                     change = try Self.change(of: name, from: before, to: now, isNewVersion: entry.version < own.version)
                 }
-                if change == nil, entry.initialDigest != initialDigest, schema?.initialDigest != initialDigest {
+                if change == nil, entry.initialDigest != initialDigest, schema?.initialDigest != initialDigest,
+                    !mayBeginOtherwise
+                {
                     change =
                         "its initial state is another one: keep that, begin new fields with zero, and set them by a command"
                 }

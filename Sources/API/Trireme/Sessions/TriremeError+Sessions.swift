@@ -22,7 +22,7 @@ extension TriremeError {
     static let replyDropped = TriremeError(
         .replyDropped,
         "the command was executed, and its reply was not kept: read the state; for a retry raise Configuration.sessions.replyBytes "
-            + "or keptMebibytes, and otherwise replyBudgetMebibytes")
+            + "or keptMebibytes, and otherwise replyBudgetMebibytes, unless an upgrade has changed the type of replies")
     static let numberRetired = TriremeError(
         .numberRetired,
         "the command's number is below an oldestUnanswered that its session has sent, so its outcome is forgotten: give a new command a new number"

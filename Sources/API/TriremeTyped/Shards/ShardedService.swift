@@ -12,6 +12,11 @@ public protocol ShardedService: ReplicatedService {
     static func key(ofQuery query: Query) -> ShardKey
 }
 
+extension ShardKey {
+    /// A text in any of its spellings, such as "é" as one scalar or as two. The key is the UTF-8 of its Normalization Form C.
+    public init(text: String) { self.init(utf8: text.normalSpelling) }
+}
+
 extension ShardedService where Query == Never {
     /// There is no query to route.
     public static func key(ofQuery query: Never) -> ShardKey {}

@@ -56,6 +56,8 @@ struct TypedContents<Service: TransactionalService>: ShardContents {
     func vote(on commands: [TransactionPart], locks: [UInt64], of header: TransactionHeader) throws(TransactionRefusal)
         -> [TransactionPart]
     {
+        // A migration waits until no vote is open.
+        guard !runtime.awaitsMigration else { throw .mixedVersions }
         let (participant, wire) = (runtime.participant, runtime.wires.reply)
         let context = context(version: version)
         guard !participant.waiting.claims(locks, of: service.pointee, participant.core, runtime.timers, at: now) else {

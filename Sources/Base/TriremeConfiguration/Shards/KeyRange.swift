@@ -58,8 +58,14 @@ public struct ShardKey: Hashable, Sendable, ExpressibleByStringLiteral {
     /// never changes.
     package let lock: UInt64
 
-    /// A key of text.
-    public init(_ key: String) {
+    /// The former name of ``init(utf8:)``.
+    @available(
+        *, deprecated, renamed: "init(utf8:)",
+        message: "Two spellings of one text get two shards and two locks. A new service takes init(text:)."
+    )
+    public init(_ key: String) { self.init(utf8: key) }
+    /// The bytes of a text as it is spelled, like a key of Redis. If your state finds the text with `==`, use `init(text:)`.
+    public init(utf8 key: String) {
         var key = key
         self = key.withUTF8 { ShardKey(UnsafeRawBufferPointer($0)) }
     }
@@ -73,7 +79,7 @@ public struct ShardKey: Hashable, Sendable, ExpressibleByStringLiteral {
     }
     /// A number, such as an account's. It is the same key as its decimal digits, in every language.
     @inlinable public init(_ key: some BinaryInteger) {
-        if let small = Int64(exactly: key) { self.init(decimal: small) } else { self.init(String(key)) }
+        if let small = Int64(exactly: key) { self.init(decimal: small) } else { self.init(utf8: String(key)) }
     }
     /// Without a `String`, since a shard with locks or moved ranges needs the key of every command.
     @usableFromInline init(decimal key: Int64) {
@@ -91,5 +97,5 @@ public struct ShardKey: Hashable, Sendable, ExpressibleByStringLiteral {
         }
     }
     /// A key of text.
-    public init(stringLiteral key: String) { self.init(key) }
+    public init(stringLiteral key: String) { self.init(utf8: key) }
 }

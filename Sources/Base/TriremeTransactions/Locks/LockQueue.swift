@@ -54,6 +54,13 @@ package struct LockQueue {
         var tickets: UInt64 = 0
     }
 
+    /// Of the prepares that wait.
+    var waitingCommands: [TransactionPart] {
+        (stored?.waiters ?? []).flatMap { waiter -> [TransactionPart] in
+            if case .prepare(_, _, let commands) = waiter.work { commands } else { [] }
+        }
+    }
+
     /// A command waits so long at most, and not at all for an older lock. Such a lock belongs to a shard without a quorum.
     package static let timeoutMicroseconds: UInt64 = 10_000_000
     /// A claim lasts so long, unless its sender repeats it.

@@ -67,6 +67,14 @@ package final class Participant: LockKeeper {
     private var hasLocks: Bool { votes.hasLocks || queue.hasReaders }
     /// Whether some key must not change.
     package var holdsKeys: Bool { hasLocks || ranges.isFrozen }
+    /// The bytes that the service has yet to decode for transactions and moves that are under way.
+    package var unfinished: (commands: [TransactionPart], replies: [TransactionPart], contents: [[UInt8]]) {
+        (
+            votes.preparedCommands + queue.waitingCommands, openVotes.filter { $0.move == nil }.flatMap(\.replies),
+            ranges.stored.arrivals.values.filter(\.isPrepared).compactMap(\.contents).filter { !$0.isEmpty }
+        )
+    }
+    package var openVotes: [PreparedVote] { Array(votes.preparedVotes) }
     package var expectsKeys: Bool { ranges.hasPreparedArrival }
     package func holds(_ lock: UInt64) -> Bool { isHeld(KeyLock(lock, isShared: false)) }
     /// In an order that differs between replicas.

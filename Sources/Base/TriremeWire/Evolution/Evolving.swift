@@ -45,6 +45,8 @@ struct MemberEdits {
         for edit in edits {
             let (name, label) = Self.split(edit.name)
             let member = members.first { $0.name == name }
+            // Declarations stay for good, also those of a case or a field that is gone.
+            if member == nil, edits.contains(where: { $0.kind == .retired && $0.name == name }) { continue }
             func refusal(_ reason: String) -> WireError {
                 WireError("\(path) cannot be encoded: its edits name \"\(edit.name)\", \(reason)")
             }

@@ -6,7 +6,7 @@ package struct TypeLayout: Equatable, Sendable {
         package var kind: UInt8
         /// The bytes of a number, or the length of an inline array.
         package var size: UInt32
-        /// Empty for tuples and for the standard library's types. It is only shown.
+        /// Empty for tuples and for the standard library's types. No bytes depend on it.
         package var name: String
         package var members: [Member]
         /// Cases and fields that the type has given up. It may still have such a case.
@@ -50,6 +50,8 @@ package struct TypeLayout: Equatable, Sendable {
         var type: Int
         var isAdded: Bool
 
+        /// The named types around it and its own, outermost first, each with its path.
+        var wrappers: [(name: String, path: String)]
         /// The path without the positions of unlabeled fields, which change when a field is added.
         var labels: String { path.split(separator: ".").filter { !$0.allSatisfy(\.isNumber) }.joined(separator: ".") }
         /// Its own label, without those of the structs around it.
@@ -97,6 +99,14 @@ package struct TypeLayout: Equatable, Sendable {
                     plan.kind, size: UInt32(isNumber ? plan.size : plan.count), name: outer.type.ownName,
                     members: members, retired: plan.retired))
         }
+        // `Account.ID` and `Order.ID` must not pass for each other.
+        for namesakes in Dictionary(grouping: nodes.indices, by: { nodes[$0].name }).values where namesakes.count > 1 {
+            for index in namesakes where !nodes[index].name.isEmpty {
+                if let parent = plans[index].pointee.type.parentName {
+                    nodes[index].name = parent + "." + nodes[index].name
+                }
+            }
+        }
         (self.nodes, root) = (nodes, 0)
     }
 
@@ -104,7 +114,32 @@ package struct TypeLayout: Equatable, Sendable {
 
     /// The type of one of the root's members.
     package subscript(member: Int) -> TypeLayout {
-        TypeLayout(checked: nodes, root: Int(nodes[root].members[member].type))
+        part(Int(nodes[root].members[member].type))
+    }
+
+    func part(_ type: Int) -> TypeLayout { TypeLayout(checked: nodes, root: type) }
+
+    /// Only a type with a namesake has a qualified name, so two layouts may name one type in two ways.
+    func withoutQualifiers(thatLackIn other: TypeLayout) -> TypeLayout {
+        func base(_ name: String) -> String { String(name.split(separator: ".").last ?? "") }
+        var nodes = nodes
+        let qualified = Set(other.nodes.lazy.map(\.name).filter { $0.contains(".") }.map(base))
+        for index in nodes.indices
+        where nodes[index].tableName == nil && nodes[index].name.contains(".")
+            && !qualified.contains(base(nodes[index].name))
+        {
+            nodes[index].name = base(nodes[index].name)
+        }
+        return TypeLayout(checked: nodes, root: root)
+    }
+
+    /// The root, and all types inside it.
+    package var reachable: Set<Int> {
+        var (open, seen) = ([root], Set([root]))
+        while let type = open.popLast() {
+            open += nodes[type].members.map { Int($0.type) }.filter { seen.insert($0).inserted }
+        }
+        return seen
     }
     package func kind(of type: Int) -> Kind { Kind(rawValue: nodes[type].kind) ?? .structure }
 
@@ -116,10 +151,13 @@ package struct TypeLayout: Equatable, Sendable {
     }
 
     func leaves(of type: Int) -> [Leaf] {
-        guard kind(of: type) == .structure else { return [Leaf(path: "", type: type, isAdded: false)] }
+        let own = nodes[type].name.isEmpty || nodes[type].tableName != nil ? [] : [(name: nodes[type].name, path: "")]
+        guard kind(of: type) == .structure else { return [Leaf(path: "", type: type, isAdded: false, wrappers: own)] }
         return nodes[type].members.flatMap { member in
             leaves(of: Int(member.type)).map {
-                Leaf(path: ".\(member.name)\($0.path)", type: $0.type, isAdded: $0.isAdded || member.isAdded)
+                Leaf(
+                    path: ".\(member.name)\($0.path)", type: $0.type, isAdded: $0.isAdded || member.isAdded,
+                    wrappers: own + $0.wrappers.map { ($0.name, ".\(member.name)\($0.path)") })
             }
         }
     }

@@ -7,7 +7,7 @@ extension Shape {
         switch runtime.ownName {
         case "Data": return (type as? any RangeReplaceableCollection<UInt8>.Type).map { bytes($0) }
         case "Decimal": return (type as? any SignedNumeric.Type).flatMap { decimal($0) }
-        default: return nil
+        default: return FrozenFoundation(type)?.shape
         }
     }
 

@@ -63,6 +63,8 @@ struct Plan {
     var boxer: Boxer?
     /// Set in the plan that a `Wire` points to, where a value can have added fields.
     var additions: Grammar?
+    /// Set in the plan that a `Wire` points to, where a value can have a string or a character.
+    var hasText: Bool = false
     /// As they are stored, which a rename does not change.
     var names: [String] = []
     var retired: [String] = []

@@ -33,6 +33,7 @@ struct PlanBuilder {
             try builder.checkStackUse(of: plan)
         }
         FlatLayout.add(to: plan)
+        plan.pointee.hasText = described.contains { [.string, .character].contains($0.pointee.kind) }
         if described.contains(where: { $0.pointee.members.contains(where: \.isAdded) }) {
             plan.pointee.additions = Grammar(TypeLayout(of: plan), keepsRetired: true)
         }
@@ -118,10 +119,11 @@ struct PlanBuilder {
         case .other, .optional: throw refusal("not plain data", "use a struct or an enum")
         case .tuple: break
         case .structure, .enumeration:
+            if let members = FrozenFoundation(task.type)?.members { return members }
             let module = type.module
             if module == "__C" { throw refusal("imported from C", "use a Swift type, or \(conform)") }
             // Bytes could make a value that is equal to another one and has another hash, say.
-            if module.hasPrefix("Foundation"), !["UUID", "Date"].contains("\(task.type)") {
+            if module.hasPrefix("Foundation") {
                 throw refusal("a type of Foundation whose fields are private", "use a plain type, or \(conform)")
             }
             if ["Swift", "_Concurrency", "Synchronization"].contains(module), !(task.type is any StandardEnum.Type) {

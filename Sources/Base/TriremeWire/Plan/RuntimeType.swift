@@ -105,6 +105,25 @@ struct RuntimeType {
         return "\(unsafeBitCast(metadata, to: Any.Type.self))"
     }
 
+    /// The name of the type that declares this one in its body or in an extension, if any does.
+    var parentName: String? {
+        // Without modules and private contexts, and with the arguments of a generic parent.
+        var (parts, word, depth) = ([""], "", 0)
+        for letter in String(reflecting: unsafeBitCast(metadata, to: Any.Type.self)).replacing(
+            /\((unknown context at |extension in )[^)]*\)[.:]/, with: "")
+        {
+            if letter == "." {
+                if depth == 0 { parts[(parts.count - 1)...] = [parts[parts.count - 1] + word, ""] }
+                word = ""
+                continue
+            }
+            word.append(letter)
+            depth += letter == "<" ? 1 : letter == ">" ? -1 : 0
+            if "<>, ".contains(letter) { parts[parts.count - 1] += exchange(&word, with: "") }
+        }
+        return parts.count > 2 ? parts[parts.count - 2] : nil
+    }
+
     /// The members of a tuple, struct or enum; `nil` if the compiler left out their names or types.
     var members: [Member]? {
         if kind == .tuple { return elements }

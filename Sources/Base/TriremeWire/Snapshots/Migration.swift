@@ -84,6 +84,12 @@ struct Migration: ~Copyable {
     }
 
     private mutating func skipZero(part: Int, of match: Int) throws(Fault) {
+        if let dropped = matches[match].parts[part].dropped {
+            let end = output.count
+            try rewrite(dropped)
+            output.count = end
+            return
+        }
         let stored = matches[match].parts[part].stored
         guard stored.hasZero, try take(stored.leastBytes).allSatisfy({ $0 == 0 }) else {
             throw fail(.unknownField, match, part)
@@ -139,7 +145,8 @@ extension Migration.Fault {
         case .malformed, .truncated, .tooDeep:
             "the snapshot does not fit its own schema at \(place); restore from another copy"
         case .unknownField:
-            "the snapshot has a value in \(place), a field that this release lacks; run a release that has the field"
+            "the snapshot has a value in \(place), a field that this release lacks; run a release that has the field, "
+                + "or, in a restored backup, lose that value: declare the field as .retired, and set Configuration.acceptsLossyRestore"
         case .unknownCase: "the snapshot has \(place), a case that this release lacks; run a release that has the case"
         case .noZero: "the snapshot lacks \(place), whose type has no zero value; make the new field optional"
         }

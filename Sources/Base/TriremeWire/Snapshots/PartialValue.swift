@@ -116,6 +116,8 @@ final class PartialValue {
             if let field = part.current.map({ plan.pointee.members[$0.member] }) {
                 guard try fill(part: index, at: vacancy.target + field.offset) else { return false }
                 made.append((vacancy.target + field.offset, field.plan))
+            } else if let dropped = part.dropped {
+                guard try source.skip(match: dropped) else { return false }
             } else {
                 guard let bytes = try source.take(part.stored.leastBytes) else { return false }
                 guard part.stored.hasZero, bytes.allSatisfy({ $0 == 0 }) else {

@@ -30,6 +30,11 @@ struct Schema {
     static var addedMark: Character { "+" }
 
     static func nodes(of root: PlanPointer, marksAdded: Bool = false) -> [Node] {
+        describe(root, marksAdded: marksAdded).nodes
+    }
+
+    /// Also returns each node's plan.
+    static func describe(_ root: PlanPointer, marksAdded: Bool = false) -> (nodes: [Node], plans: [PlanPointer]) {
         var plans = [root.resolved]
         var indexes = [root.resolved: 0]
         var nodes: [Node] = []
@@ -49,7 +54,7 @@ struct Schema {
             nodes.append(
                 Node(kind: plan.kind.rawValue, size: UInt32(isNumber ? plan.size : plan.count), members: members))
         }
-        return nodes
+        return (nodes, plans)
     }
 
     /// Returns `nil` if the nodes describe no type.

@@ -9,6 +9,8 @@ struct SchemaMatch {
         var stored: Schema.Facts
         /// Its index among the current members, and that of its match; `nil` if this release lacks it.
         var current: (member: Int, match: Int)?
+        /// The match of its stored type with itself, if this release lacks it and may drop its value.
+        var dropped: Int?
     }
 
     /// A field of this release.
@@ -30,15 +32,28 @@ struct SchemaMatch {
     private struct Pair: Hashable {
         var stored: Int
         var current: Int
+        /// Whether `current` is in the stored schema too.
+        var isDropped: Bool = false
     }
 
     /// The matches of all types that both sides have. The first one is the state's.
-    static func all(stored: Schema, current: Schema, root: String) throws(WireError) -> [SchemaMatch] {
+    ///
+    /// - Parameter droppable: for each current type, the stored fields whose values may be lost.
+    static func all(stored: Schema, current own: Schema, root: String, droppable: [[String]]?) throws(WireError)
+        -> [SchemaMatch]
+    {
         var queue = [(pair: Pair(stored: 0, current: 0), path: root)]
         var indexes = [queue[0].pair: 0]
         var matches: [SchemaMatch] = []
+        func number(of pair: Pair, at path: String) -> Int {
+            if let known = indexes[pair] { return known }
+            indexes[pair] = queue.count
+            queue.append((pair, path))
+            return queue.count - 1
+        }
         while matches.count < queue.count {
             let (pair, path) = queue[matches.count]
+            let current = pair.isDropped ? stored : own
             let (old, new) = (stored.nodes[pair.stored], current.nodes[pair.current])
             guard old.kind == new.kind, old.size == new.size else {
                 throw WireError(
@@ -55,13 +70,14 @@ struct SchemaMatch {
                 let unnamed = kind == .optional ? "" : kind == .dictionary ? ["[].key", "[].value"][index] : "[]"
                 var part = Part(path: hasNames ? ".\(member.name)" : unnamed, stored: stored[Int(member.type)])
                 if let place = hasNames ? new.members.firstIndex(where: { $0.name == member.name }) : index {
-                    let inner = Pair(stored: Int(member.type), current: Int(new.members[place].type))
-                    if indexes[inner] == nil {
-                        indexes[inner] = queue.count
-                        queue.append((inner, path + part.path))
-                    }
-                    part.current = (place, indexes[inner]!)
+                    let inner = Pair(
+                        stored: Int(member.type), current: Int(new.members[place].type), isDropped: pair.isDropped)
+                    part.current = (place, number(of: inner, at: path + part.path))
                     if kind == .structure { match.fields[place].isStored = true }
+                } else if kind == .structure, droppable?[pair.current].contains(member.name) == true {
+                    part.dropped = number(
+                        of: Pair(stored: Int(member.type), current: Int(member.type), isDropped: true),
+                        at: path + part.path)
                 }
                 if kind == .enumeration { match.cases[caseCode(member.name)] = index }
                 match.parts.append(part)

@@ -10,7 +10,12 @@ package final class StateLoader<Value> {
     private var source: StoredBytes?
     private var partial: PartialValue?
 
-    package init(_ wire: Wire<Value>) { plan = wire.plan }
+    private let dropsRetired: () -> Bool
+
+    /// - Parameter dropsRetired: whether the value of a retired field may be lost. It is asked once the value begins.
+    package init(_ wire: Wire<Value>, dropsRetired: @escaping () -> Bool = { false }) {
+        (plan, self.dropsRetired) = (wire.plan, dropsRetired)
+    }
     deinit {
         partial = nil
         memory.deallocate()
@@ -22,7 +27,7 @@ package final class StateLoader<Value> {
     package func take(from reader: inout SnapshotReader, isLast: Bool) throws -> Value? {
         if source == nil {
             var header = SnapshotReader(reader.unread)
-            do { source = try Self.source(from: &header, plan) } catch SnapshotError.truncated where !isLast {
+            do { source = try makeSource(from: &header) } catch SnapshotError.truncated where !isLast {
                 return nil
             }
             _ = try reader.read(bytes: reader.leftBytes - header.leftBytes)
@@ -46,7 +51,7 @@ package final class StateLoader<Value> {
             .error(in: "\(Value.self)")
     }
 
-    private static func source(from reader: inout SnapshotReader, _ plan: PlanPointer) throws -> StoredBytes {
+    private func makeSource(from reader: inout SnapshotReader) throws -> StoredBytes {
         guard try reader.read(UInt32.self) == Wire<Value>.marker else {
             throw WireError(
                 "the snapshot of \(Value.self) was not written by Wire; read it with the code that wrote it")
@@ -64,7 +69,9 @@ package final class StateLoader<Value> {
             throw WireError(
                 "the snapshot of \(Value.self) has a schema that describes no type; restore from another copy")
         }
-        let matches = try SchemaMatch.all(stored: stored, current: current, root: "\(Value.self)")
+        let matches = try SchemaMatch.all(
+            stored: stored, current: current, root: "\(Value.self)",
+            droppable: dropsRetired() ? Schema.describe(plan).plans.map(\.pointee.retired) : nil)
         return StoredBytes(
             count: Int(clamping: try reader.read(UInt64.self)), matches: matches,
             migrates: wire.encode(nodes) != storedBytes)

@@ -78,6 +78,22 @@ final class StoredBytes {
         return true
     }
 
+    /// Passes over a stored value. Returns false until all its bytes have come.
+    func skip(match: Int) throws(LoadFault) -> Bool {
+        guard bytes.count >= awaitedBytes || laterBytes == 0 else { return false }
+        do {
+            let used = try migration.run(bytes, match: match, isItem: false, levels: Nesting.limit)
+            (bytes, awaitedBytes) = (UnsafeRawBufferPointer(rebasing: bytes[used...]), 0)
+            return true
+        } catch {
+            guard error == .truncated, laterBytes > 0 else {
+                throw LoadFault(cause: .migration(error), path: migration.path)
+            }
+            awaitedBytes = 2 * bytes.count
+            return false
+        }
+    }
+
     private func fillAtOnce(_ vacancy: Vacancy) throws(LoadFault) -> Bool {
         var fault: LoadFault?
         do {

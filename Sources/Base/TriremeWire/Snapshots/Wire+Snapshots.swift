@@ -45,7 +45,11 @@ extension Wire {
     ///
     /// - Throws: `SnapshotError` if the snapshot is cut short, or a ``WireError`` that names the field that does not fit.
     public func read(from reader: inout SnapshotReader) throws -> Value {
-        guard let value = try StateLoader(self).take(from: &reader, isLast: true) else {
+        try read(from: &reader, with: StateLoader(self))
+    }
+
+    package func read(from reader: inout SnapshotReader, with loader: StateLoader<Value>) throws -> Value {
+        guard let value = try loader.take(from: &reader, isLast: true) else {
             throw SnapshotError.truncated(neededBytes: reader.leftBytes + 1, leftBytes: reader.leftBytes)
         }
         return value

@@ -21,21 +21,12 @@
         return first == second ? 0 : first.lexicographicallyPrecedes(second) ? -1 : 1
     }
 
-    private static func bytes(of key: UnsafeRawPointer, _ plan: PlanPointer) -> [UInt8] {
+    static func bytes(of key: UnsafeRawPointer, _ plan: PlanPointer) -> [UInt8] {
         var buffer = WireBuffer()
         withUnsafeMutablePointer(to: &buffer) { buffer in
             var encoder = ValueEncoder(into: buffer, levels: Nesting.limit, sorts: true, isCanonical: true)
             _ = encoder.encodeItem(key, plan)
         }
         return buffer.withBytes { Array($0) }
-    }
-}
-
-extension String {
-    /// The same bytes for all strings that are equal to this one, such as "é" as one scalar and as two.
-    var canonical: String {
-        var text = self
-        guard text.withUTF8({ $0.contains { $0 >= 0x80 } }) else { return self }
-        return String(decoding: _nfcCodeUnits, as: UTF8.self)
     }
 }

@@ -8,12 +8,20 @@ public protocol KeyOrder: SendableMetatype {
     /// What the table stores beside each key.
     associatedtype Rank: Sendable
 
+    /// Whether the order may depend on how a text is spelled.
+    static var ordersText: Bool { get }
     /// Computed once for each call.
     static func rank(of key: Key) -> Rank
     /// Where a rank is in the order, if ranks spread evenly over all words.
     static func position(of rank: Rank) -> UInt64?
     /// Negative if the first key comes first, and 0 if the keys are the same.
     static func compare(_ rank: Rank, _ key: Key, _ otherRank: Rank, _ other: Key) -> Int
+}
+
+extension KeyOrder {
+    /// A hash is the same for all spellings.
+    @_documentation(visibility: internal) @inlinable @inline(__always)
+    public static var ordersText: Bool { false }
 }
 
 /// The order of a ``LargeDictionary``: by a hash of the key's stored fields.
@@ -34,8 +42,11 @@ public enum HashOrder<Key: Hashable>: KeyOrder {
     }
 }
 
-/// The order of a ``LargeSortedDictionary``: by `<`, and NaN last.
+/// The order of a ``LargeSortedDictionary``: by `<` with all texts in their normal spelling, and NaN last.
 public enum AscendingOrder<Key: Comparable>: KeyOrder {
+    /// Only a key with references can have a text.
+    @_documentation(visibility: internal) @inlinable @inline(__always)
+    public static var ordersText: Bool { !_isPOD(Key.self) }
     /// The key alone decides.
     @_documentation(visibility: internal) @inlinable @inline(__always)
     public static func rank(of key: Key) {}

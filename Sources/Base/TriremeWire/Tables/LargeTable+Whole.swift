@@ -34,18 +34,40 @@ extension LargeTable: ExpressibleByDictionaryLiteral {
     /// A table with the entries that pass.
     @inlinable public func filter(_ isIncluded: (Element) throws -> Bool) rethrows -> Self {
         var result = Self()
-        for entry in self where try isIncluded(entry) { result[entry.key] = entry.value }
+        let hasDoubles = hasDoubles
+        for entry in self where try isIncluded(entry) {
+            result.add(entry.value, for: entry.key, keepsDoubles: hasDoubles)
+        }
         return result
     }
     /// A table with the same keys and other values.
     @inlinable public func mapValues<Other>(_ transform: (Value) throws -> Other) rethrows -> LargeTable<Order, Other> {
         var result = LargeTable<Order, Other>()
-        for (key, value) in self { result.updateValue(try transform(value), forKey: key) }
+        let hasDoubles = hasDoubles
+        for (key, value) in self { result.add(try transform(value), for: key, keepsDoubles: hasDoubles) }
         return result
     }
     /// Removes the entries that pass.
     @inlinable public mutating func removeAll(where isRemoved: (Element) throws -> Bool) rethrows {
+        guard !hasDoubles else {
+            self = try filter { try !isRemoved($0) }
+            return
+        }
         for entry in self where try isRemoved(entry) { removeValue(forKey: entry.key) }
+    }
+
+    /// Leaves one entry for each key. Below cluster version 17, a sorted table could get two entries for one text, and the log names them.
+    ///
+    /// - Parameter combine: gets their values in the table's order. Below that version this call does nothing.
+    @inlinable public mutating func mergeDoubles(_ combine: (Value, Value) throws -> Value) rethrows {
+        guard hasDoubles else { return }
+        var merged = Self()
+        try merged.merge(self, uniquingKeysWith: combine)
+        self = merged
+    }
+
+    @inlinable mutating func add(_ value: Value, for key: Key, keepsDoubles: Bool) {
+        if keepsDoubles { keep(value, for: key) } else { updateValue(value, forKey: key) }
     }
 }
 

@@ -21,27 +21,33 @@ public struct LargeTable<Order: KeyOrder, Value> {
     public typealias Element = (key: Key, value: Value)
 
     @usableFromInline var tree: TableTree<Order, Value> = TableTree()
+    @usableFromInline var spellings: Spellings?
 
     /// An empty table.
     @inlinable public init() {}
 
     /// The number of entries.
-    @inlinable public var count: Int { tree.count }
+    @inlinable public var count: Int { tree.count + (listed?.doubleCount ?? 0) }
     /// Whether it has no entries.
     @inlinable public var isEmpty: Bool { tree.count == 0 }
 
     /// The key's value. Setting `nil` removes the entry.
     @inlinable public subscript(key: Key) -> Value? {
-        get { tree.value(at: .init(key)) }
+        get { ordered.tree.value(at: search(key).probe) }
         _modify {
-            let probe = TableTree<Order, Value>.Probe(key)
+            let (probe, isRespelled) = search(toWrite: key)
             let slot = tree.slot(at: probe)
             var value = slot?.move()
             defer {
                 if let value = value.take() {
-                    if let slot { slot.initialize(to: value) } else { tree.insert(value, at: probe) }
+                    if let slot {
+                        slot.initialize(to: value)
+                    } else {
+                        insert(value, for: key, at: probe, isRespelled: isRespelled)
+                    }
                 } else if slot != nil {
                     tree.removeEmptied(at: probe)
+                    if listed?.tree.value(at: .init(probe.key)) != nil { noteRemoved(at: probe) }
                 }
             }
             yield &value
@@ -52,12 +58,12 @@ public struct LargeTable<Order: KeyOrder, Value> {
     @inlinable public subscript(key: Key, default fallback: @autoclosure () -> Value) -> Value {
         get { self[key] ?? fallback() }
         _modify {
-            let probe = TableTree<Order, Value>.Probe(key)
+            let (probe, isRespelled) = search(toWrite: key)
             if let slot = tree.slot(at: probe) {
                 yield &slot.pointee
             } else {
                 var value = fallback()
-                defer { tree.insert(value, at: probe) }
+                defer { insert(value, for: key, at: probe, isRespelled: isRespelled) }
                 yield &value
             }
         }
@@ -70,7 +76,23 @@ public struct LargeTable<Order: KeyOrder, Value> {
     /// Removes a key, and returns its value.
     @inlinable @discardableResult public mutating func removeValue(forKey key: Key) -> Value? { self[key].take() }
     /// Removes all entries. Freeing them takes linear time.
-    @inlinable public mutating func removeAll() { tree = TableTree() }
+    @inlinable public mutating func removeAll() { self = Self() }
+
+    @inlinable @inline(__always) mutating func insert(
+        _ value: consuming Value, for key: Key, at probe: Probe, isRespelled: Bool
+    ) {
+        tree.insert(value, at: probe)
+        if isRespelled { noteInserted(key, at: probe) }
+    }
+
+    @inlinable func walk(from key: Key?, isBackward: Bool) -> Entries {
+        let (table, start) = (ordered, key.map { search($0).probe })
+        return Entries(
+            TableCursor(table.tree, from: start, isBackward: isBackward),
+            spellings: table.listed.map {
+                TableCursor($0.tree, from: start.map { .init($0.key) }, isBackward: isBackward)
+            })
+    }
 
     @inlinable static func exchange(_ place: inout Value?, with value: Value) -> Value? {
         defer { place = value }
@@ -87,31 +109,47 @@ public struct LargeTable<Order: KeyOrder, Value> {
     @inlinable public var values: LazyMapSequence<Self, Value> { lazy.map(\.value) }
 
     /// The entries from a key on, whether the table has that key or not. Use it to go through a table in several commands.
-    @inlinable public func entries(from key: Key) -> Entries { Entries(TableCursor(tree, from: .init(key))) }
+    @inlinable public func entries(from key: Key) -> Entries { walk(from: .some(key), isBackward: false) }
     /// The entries from a key back to the first one.
     @inlinable public func entries(downFrom key: Key) -> Entries {
-        Entries(TableCursor(tree, from: .init(key), isBackward: true))
+        walk(from: .some(key), isBackward: true)
     }
     /// All entries, the last one first.
-    @inlinable public func reversed() -> Entries { Entries(TableCursor(tree, isBackward: true)) }
+    @inlinable public func reversed() -> Entries { walk(from: nil, isBackward: true) }
 
     /// Some of a table's entries, as they were when it was made.
     public struct Entries: Sequence, IteratorProtocol {
         @usableFromInline var cursor: TableCursor<Order, Value>
+        /// Goes beside `cursor`, through some of its keys.
+        @usableFromInline var spellings: TableCursor<Order, KeySpelling<Key, Value>>?
+        /// The next one last.
+        @usableFromInline var doubles: [(key: Key, value: Value)] = []
 
-        @inlinable init(_ cursor: TableCursor<Order, Value>) { self.cursor = cursor }
+        @inlinable init(_ cursor: TableCursor<Order, Value>, spellings: TableCursor<Order, KeySpelling<Key, Value>>?) {
+            (self.cursor, self.spellings) = (cursor, spellings)
+        }
 
         /// The next entry.
         @inlinable public mutating func next() -> (key: Key, value: Value)? {
             defer { withExtendedLifetime(cursor.row) {} }
-            return cursor.next().map { ($0.pointee.key, $0.pointee.payload) }
+            guard Order.ordersText, spellings != nil else {
+                return cursor.next().map { ($0.pointee.key, $0.pointee.payload) }
+            }
+            if let double = doubles.popLast() { return double }
+            guard let item = cursor.next()?.pointee else { return nil }
+            guard let spelling = spellings?.next(ifAt: .init(item.key)) else { return (item.key, item.payload) }
+            if spelling.doubles.isEmpty { return (spelling.key, item.payload) }
+            doubles += spelling.doubles
+            doubles.append((spelling.key, item.payload))
+            if !cursor.isBackward { doubles.reverse() }
+            return doubles.popLast()
         }
     }
 }
 
 extension LargeTable: Sequence {
     /// Goes through the entries in the table's order.
-    @inlinable public func makeIterator() -> Entries { Entries(TableCursor(tree)) }
+    @inlinable public func makeIterator() -> Entries { walk(from: nil, isBackward: false) }
     /// The same as ``count``.
     @inlinable public var underestimatedCount: Int { count }
 }

@@ -14,14 +14,24 @@ private final class TableAdapter<Order: KeyOrder, Value>: Adapter {
     override func count(of value: UnsafeRawPointer) -> Int { value.assumingMemoryBound(to: Table.self).pointee.count }
 
     override func visit(_ value: UnsafeRawPointer, _ body: Visit) -> Bool {
-        var cursor = TableCursor(value.assumingMemoryBound(to: Table.self).pointee.tree)
-        return finish(&cursor, body)
+        var entries = value.assumingMemoryBound(to: Table.self).pointee.makeIterator()
+        return finish(&entries, body)
     }
 
     override func drain(_ value: UnsafeMutableRawPointer, _ body: Visit) -> Bool {
-        var cursor = TableCursor(value.assumingMemoryBound(to: Table.self).pointee.tree)
+        var entries = value.assumingMemoryBound(to: Table.self).pointee.makeIterator()
         value.assumingMemoryBound(to: Table.self).pointee.removeAll()
-        return finish(&cursor, body)
+        return finish(&entries, body)
+    }
+
+    private func finish(_ entries: inout Table.Entries, _ body: Visit) -> Bool {
+        guard entries.spellings != nil else { return finish(&entries.cursor, body) }
+        while let (key, value) = entries.next() {
+            guard withUnsafePointer(to: key, { key in withUnsafePointer(to: value) { body(key, $0) } }) else {
+                return false
+            }
+        }
+        return true
     }
 
     private func finish(_ cursor: inout TableCursor<Order, Value>, _ body: Visit) -> Bool {
@@ -43,7 +53,7 @@ private final class TableAdapter<Order: KeyOrder, Value>: Adapter {
         _ keys: UnsafeMutableRawPointer, _ values: UnsafeMutableRawPointer, count: Int,
         to target: UnsafeMutableRawPointer
     ) -> Bool {
-        target.assumingMemoryBound(to: Table.self).pointee.tree.load(
+        target.assumingMemoryBound(to: Table.self).pointee.load(
             keys.assumingMemoryBound(to: Order.Key.self), values.assumingMemoryBound(to: Value.self), count: count)
     }
 
@@ -56,7 +66,8 @@ private final class TableAdapter<Order: KeyOrder, Value>: Adapter {
             guard let key = made(Order.Key.self, by: { fill($0, true) }) else { return .notFilled }
             guard allowsUnequalKeys || key == key else { return .unequalKey }
             guard let value = made(Value.self, by: { fill($0, false) }) else { return .notFilled }
-            guard table.updateValue(value, forKey: key) == nil else { return .duplicateKey }
+            let isKept = allowsUnequalKeys ? table.keep(value, for: key) : table.updateValue(value, forKey: key) == nil
+            guard isKept else { return .duplicateKey }
         }
         target.initializeMemory(as: Table.self, to: table)
         return .made

@@ -40,4 +40,12 @@
         defer { index &+= isBackward ? -1 : 1 }
         return row.unsafelyUnwrapped.elements + index
     }
+
+    /// Stays where it is, unless the next entry has this key.
+    @inlinable mutating func next(ifAt probe: Tree.Probe) -> Value? {
+        guard let item = next() else { return nil }
+        if probe.compare(with: item) == 0 { return item.pointee.payload }
+        index &-= isBackward ? -1 : 1
+        return nil
+    }
 }

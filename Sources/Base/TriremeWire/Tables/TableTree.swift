@@ -37,6 +37,8 @@
     @usableFromInline struct Probe {
         @usableFromInline let rank: Order.Rank
         @usableFromInline let key: Key
+        /// Whether strings go by Swift's `<`, as below cluster version 17.
+        @usableFromInline var isFormer: Bool = false
         /// The positions that the present node covers.
         @usableFromInline var (low, high): (UInt64, UInt64) = (0, .max)
 
@@ -44,7 +46,7 @@
 
         @inlinable @inline(__always)
         func compare<Payload>(with item: UnsafeMutablePointer<Item<Payload>>) -> Int {
-            Order.compare(rank, key, item.pointee.rank, item.pointee.key)
+            TableTree.compare(rank, key, item.pointee.rank, item.pointee.key, isFormer: isFormer)
         }
 
         /// The index after the last item that is not behind the key, from `first` on.
@@ -86,6 +88,14 @@
 
     @inlinable init() {}
 
+    @inlinable @inline(__always)
+    static func compare(_ rank: Order.Rank, _ key: Key, _ otherRank: Order.Rank, _ other: Key, isFormer: Bool) -> Int {
+        guard Key.self == String.self, Order.ordersText, !isFormer else {
+            return Order.compare(rank, key, otherRank, other)
+        }
+        return TextKeys.compare(unsafeBitCast(key, to: String.self), unsafeBitCast(other, to: String.self))
+    }
+
     @inlinable func value(at probe: Probe) -> Value? {
         var (probe, node) = (probe, root)
         while let row = node.children { node = withExtendedLifetime(row) { row.elements[probe.enter(row)].payload } }
@@ -110,31 +120,37 @@
         root = Node(children: row)
     }
 
-    /// Moves entries into a tree that has no copy. Returns false if a key is there twice.
+    /// Moves entries into a tree that has no copy. Returns those whose keys it has already.
     ///
     /// No caller's types are known here, so each call looks them up. Rising keys therefore go into the last row without one.
-    mutating func load(_ keys: UnsafeMutablePointer<Key>, _ values: UnsafeMutablePointer<Value>, count added: Int)
-        -> Bool
+    mutating func load(
+        _ keys: UnsafeMutablePointer<Key>, _ values: UnsafeMutablePointer<Value>, count added: Int,
+        isFormer: Bool = false
+    )
+        -> [(key: Key, value: Value)]
     {
-        var (index, areDistinct) = (0, true)
+        var (index, doubles) = (0, [(key: Key, value: Value)]())
         while index < added {
-            let probe = Probe((keys + index).move())
+            var probe = Probe((keys + index).move())
+            probe.isFormer = isFormer
             let value = (values + index).move()
-            if slot(at: probe) == nil { insert(value, at: probe) } else { areDistinct = false }
+            if slot(at: probe) == nil { insert(value, at: probe) } else { doubles.append((probe.key, value)) }
             index += 1
             guard let row = root.lastEntries else { continue }
             let (items, room, before) = (row.elements, row.room, row.count)
             var next = items + before
             while index < added, next < items + room {
                 let rank = Order.rank(of: keys[index])
-                guard Order.compare(rank, keys[index], next[-1].rank, next[-1].key) > 0 else { break }
+                guard Self.compare(rank, keys[index], next[-1].rank, next[-1].key, isFormer: isFormer) > 0 else {
+                    break
+                }
                 next.initialize(to: Item(rank, (keys + index).move(), (values + index).move()))
                 (next, index) = (next + 1, index + 1)
             }
             row.count = next - items
             count += row.count - before
         }
-        return areDistinct
+        return doubles
     }
 
     /// Removes an entry whose value was just moved out of its ``slot(at:)``.

@@ -5,6 +5,7 @@ struct Digester {
     private var levelsLeft: Int
     private let isCanonical: Bool
     private(set) var isTooDeep = false
+    private(set) var hasRespelled: Bool = false
 
     private static var step: UInt64 { 0x9E37_79B9_7F4A_7C15 }
 
@@ -78,7 +79,11 @@ struct Digester {
         }
     }
 
-    private func digest(text: String) -> UInt64 { Self.key(of: isCanonical ? text.canonical : text) }
+    private mutating func digest(text: String) -> UInt64 {
+        guard isCanonical, let normal = text.respelled(asSwift63: true) else { return Self.key(of: text) }
+        hasRespelled = true
+        return Self.key(of: normal)
+    }
 
     @inline(never)
     private mutating func digestFields(_ value: UnsafeRawPointer, _ plan: PlanPointer) -> UInt64 {

@@ -9,8 +9,10 @@ extern "C" {
 #endif
 
 enum { TRIREME_AS_COMMAND = 0, TRIREME_AS_REPLY = 1, TRIREME_AS_QUERY = 2, TRIREME_AS_ANSWER = 3, TRIREME_AS_EVENT = 4 };
-/* A value that JSON has no type for stands in an object that names its type, as in {"$bytes": "00ff"}. Encoding takes only that tag. */
+/* A value that JSON has no type for stands in an object that names its type, as in {"$bytes": "00ff"}. Encoding takes only that tag and "$date". */
 enum { TRIREME_TAGGED = 1 };
+/* Decoding gives a UUID its hyphens, and a Date as a text such as "2027-01-15T08:00:00Z". Encoding always takes those forms. */
+enum { TRIREME_READABLE = 2 };
 
 /* Asks a cluster, with shards or without. A service that is not typed gives TRIREME_INVALID_ARGUMENT. You own *schema. */
 int trireme_fetch_schema(const trireme_connect_options *options, int32_t timeout_ms, trireme_schema **schema, trireme_error *error);

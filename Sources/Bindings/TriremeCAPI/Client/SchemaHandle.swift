@@ -16,8 +16,8 @@ private func coder(_ pointer: UnsafeRawPointer?) throws(TriremeError) -> JSONCod
     SchemaHandle.at(try required(pointer, "schema")).coder
 }
 private func isTagged(_ flags: UInt32) throws(TriremeError) -> Bool {
-    try check(flags: flags, known: TRIREME_TAGGED, of: "the call")
-    return flags != 0
+    try check(flags: flags, known: TRIREME_TAGGED | TRIREME_READABLE, of: "the call")
+    return flags & UInt32(TRIREME_TAGGED) != 0
 }
 private func role(_ number: UInt32) throws(TriremeError) -> ServiceSchema.Role {
     try choice(number, "role", among: [.command, .reply, .query, .answer, .event])
@@ -83,7 +83,8 @@ public func decodeValue(
         length?.pointee = 0
         let value = try required(value, "value").pointee
         let json = try coder(pointer).decode(
-            bytes(value.data, value.length, of: "the value"), as: role(number), isTagged: isTagged(flags))
+            bytes(value.data, value.length, of: "the value"), as: role(number), isTagged: isTagged(flags),
+            isReadable: flags & UInt32(TRIREME_READABLE) != 0)
         try store(whole: json.line, at: target, capacity: capacity, length: length)
     }
 }

@@ -4,6 +4,13 @@ extension ReplicaCore {
     /// What is in force at least, as far as this replica knows. It writes its messages in this level.
     public var versions: Versions { learner.versions }
 
+    /// What this replica lets come into force.
+    public var offers: Versions {
+        var offers = configuration.offers
+        offers.machine = min(offers.machine, reports.heldVersion)
+        return offers
+    }
+
     /// Notes in the log what is in force, in each life anew: a log that was cut short would pass for one of the first level ◆.
     @inline(__always)
     mutating func noteVersions(into effects: inout Effects) {
@@ -28,8 +35,8 @@ extension ReplicaCore {
     /// come back with an older program ◆.
     var versionsToRaise: Versions? {
         let inForce = learner.committed.versions
-        guard !inForce.covers(configuration.offers), !needsLateFounders else { return nil }
-        var known = configuration.offers
+        guard !inForce.covers(offers), !needsLateFounders else { return nil }
+        var known = offers
         for member in membership.others {
             let peer = peers + member.index
             if isFounding, isLate(founder: member) {
@@ -86,7 +93,7 @@ extension ReplicaCore {
     /// Whether the first cut waits, so that no command sees older versions than all founders have. A member tells its state machine's
     /// version, and levels above ``Versions/shortLevelMaximum``, once it knows that the level has risen.
     var awaitsFirstVersions: Bool {
-        let (offers, inForce) = (configuration.offers, learner.committed.versions)
+        let inForce = learner.committed.versions
         guard offers.machine > inForce.machine || offers.level > max(inForce.level, Versions.shortLevelMaximum),
             isFounding,
             now - sequencing.beganAt < founderWait + timeouts.stuck / 8

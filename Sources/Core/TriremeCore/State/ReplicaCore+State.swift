@@ -177,6 +177,8 @@ extension StatusReports {
         w.leaveOut(&isRestoring, as: false)
         w.leaveOut(&writesLargeSnapshot, as: false)
         w.leaveOut(&copiesFeeds, as: false)
+        w.leaveOut(&hasSnapshot, as: false)
+        w.leaveOut(&heldVersion, as: .max)
     }
 }
 

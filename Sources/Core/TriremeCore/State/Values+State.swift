@@ -78,6 +78,7 @@ extension StatusMessage {
         w.leaveOut(&isIdle, as: false)
         w.leaveOut(&writesLargeSnapshot, as: false)
         w.leaveOut(&copiesFeeds, as: false)
+        w.leaveOut(&hasSnapshot, as: false)
         w.visit(&passedVotes)
         w.visit(&waitedForData)
         w.visit(&suspected)

@@ -128,6 +128,8 @@ public struct StatusMessage: Sendable {
     public var writesLargeSnapshot: Bool = false
     /// The sender still copies kept events (PROTOCOL §17). An earlier release passes over it.
     public var copiesFeeds: Bool = false
+    /// A joiner may begin with the sender's snapshot (PROTOCOL §8). An earlier release passes over it.
+    public var hasSnapshot: Bool = false
 
     public init() {}
 
@@ -153,10 +155,12 @@ public struct StatusMessage: Sendable {
             w.put(passedVotes.starts)
         }
         // Capabilities, one bit each. A sender that offers none leaves the byte out, unless lanes follow.
-        if knows.compresses || isIdle || writesLargeSnapshot || copiesFeeds, w.level >= Versions.compressionLevel {
+        if knows.compresses || isIdle || writesLargeSnapshot || copiesFeeds || hasSnapshot,
+            w.level >= Versions.compressionLevel
+        {
             w.put(
                 UInt8(knows.compresses ? 1 : 0) | (isIdle ? 2 : 0) | (writesLargeSnapshot ? 4 : 0)
-                    | (copiesFeeds ? 8 : 0))
+                    | (copiesFeeds ? 8 : 0) | (hasSnapshot ? 16 : 0))
         } else if width > members {
             w.put(UInt8(0))
         }
@@ -254,6 +258,7 @@ public struct StatusMessage: Sendable {
         s.pointee.isIdle = capabilities & 2 != 0
         s.pointee.writesLargeSnapshot = capabilities & 4 != 0
         s.pointee.copiesFeeds = capabilities & 8 != 0
+        s.pointee.hasSnapshot = capabilities & 16 != 0
         var width = members
         while r.hasMore, width < Limits.members, r.has(laneBytes) {
             decode(lane: width, &r, into: s)

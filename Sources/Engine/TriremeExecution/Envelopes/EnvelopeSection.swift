@@ -13,6 +13,7 @@ struct EnvelopeSection: ~Copyable {
     private var unfinished = 0
     /// What has come of the section that is being restored.
     private var gathered: [UInt8]?
+    private var slot: UInt64 = 0
     /// From the first piece of a snapshot to its last.
     private(set) var isRestoring = false
 
@@ -66,9 +67,10 @@ struct EnvelopeSection: ~Copyable {
     // MARK: In
 
     /// - Parameter isThere: whether the snapshot's cluster version has the section.
-    mutating func beginRestore(_ envelopes: Envelopes, schemas: SchemaWarden, isThere: Bool) throws {
+    mutating func beginRestore(_ envelopes: Envelopes, schemas: SchemaWarden, slot: UInt64, isThere: Bool) throws {
+        self.slot = slot
         _ = try envelopes.restore(from: UnsafeRawBufferPointer(start: nil, count: 0))
-        if !isThere { try schemas.restore([]) }
+        if !isThere { try schemas.restore([], slot: slot) }
         (gathered, isRestoring) = (isThere ? [] : nil, true)
     }
     /// Returns what the piece has after the section; `nil` while that is not whole.
@@ -89,7 +91,8 @@ struct EnvelopeSection: ~Copyable {
             return nil
         }
         try schemas.restore(
-            bytes.withUnsafeBytes { try envelopes.restore(from: .init(rebasing: $0[Self.lengthBytes...])) })
+            bytes.withUnsafeBytes { try envelopes.restore(from: .init(rebasing: $0[Self.lengthBytes...])) }, slot: slot)
+        envelopes.withholdReplies(through: schemas.foreignRepliesThrough)
         return UnsafeRawBufferPointer(rebasing: rest)
     }
     private static func missing(from bytes: [UInt8]) -> Int {

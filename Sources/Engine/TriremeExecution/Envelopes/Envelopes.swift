@@ -163,6 +163,9 @@ final class Envelopes {
     /// What has changed with the batches that have finished.
     func writeReplies(to writer: inout SnapshotWriter) throws(SnapshotError) { try kept.write(to: &writer) }
 
+    /// A retry of a command up to this slot is told that its reply is gone.
+    func withholdReplies(through slot: UInt64) { kept.withheldThrough = slot }
+
     /// Replaces the state by both parts, or by that of no bytes. No batch is between its two passes.
     ///
     /// - Returns: the bytes of the schema, which follow them.

@@ -83,6 +83,8 @@ final class KeptReplies {
     @exclusivity(unchecked) private var queues = UnsafeMutableBufferPointer<Queue>(start: nil, count: 0)
     @exclusivity(unchecked) private(set) var limits = SessionLimits(sessions: 0, replyBytes: 0, keptBytes: 0)
     @exclusivity(unchecked) private(set) var byteCount = 0
+    /// Another program has encoded the replies up to this slot. They stay, since all replicas must count the same bytes.
+    var withheldThrough: UInt64 = 0
 
     init() {}
     deinit {
@@ -232,11 +234,18 @@ final class KeptReplies {
             }
             let record = queue.pointee.record(at: place)
             let replies = UnsafeRawPointer(queue.pointee.memory! + place + Record.bytes)
-            let last = min(record.end, numbers.upperBound)
+            let isForeign = record.slot <= withheldThrough
+            let last = isForeign ? number + 1 : min(record.end, numbers.upperBound)
             var start = 0
             for _ in record.number..<number { start += replyFootprint(replies, at: start) }
             var end = start
             for _ in number..<last { end += replyFootprint(replies, at: end) }
+            // A refusal has no bytes, and means the same to every program.
+            if isForeign, end - start > CommandLayout.headerBytes {
+                output.append(.dropped, count: 1)
+                number = last
+                continue
+            }
             output.append(
                 UnsafeRawBufferPointer(start: replies + start, count: end - start),
                 at: OrderPosition(slot: record.slot, index: record.index &+ UInt32(number - record.number)))

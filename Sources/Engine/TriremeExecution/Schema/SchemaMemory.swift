@@ -14,6 +14,7 @@ package struct SchemaMemory: Equatable, Sendable {
     package func misfit(of state: StateMachines) -> String? {
         guard let own = state.types?.schema else { return SchemaWarden.untyped }
         return latest.schema.flatMap { own.misfit(in: $0, version: latest.version, isLatest: true) }
+            ?? ReplayLimits.misfit(oldestVersion: state.oldestVersion, inForce: latest.version)
     }
 }
 

@@ -7,6 +7,8 @@ struct SchemaProposer {
     let initialDigest: UInt64
     /// One bit for each member that keeps this program's types from coming into force.
     private(set) var awaitedMembers: UInt64 = 0
+    /// While set, it offers nothing, so no edition can follow the present one.
+    var holds: Bool = false { didSet { (settled, sentBytes) = (nil, 0) } }
     private let own: ServiceSchema
     private let cluster: UInt64
     private let tell: (LogLine) -> Void
@@ -29,13 +31,20 @@ struct SchemaProposer {
         func offered(by member: ReplicaID) -> ServiceSchema.Stored? {
             table.offer(of: member, start: starts[member]).flatMap { $0.cluster == cluster ? $0.schema : nil }
         }
+        if holds, table.edition != nil {
+            awaitedMembers = 0
+            return offered(by: starts.me) == nil ? nil : .withdrawal
+        }
         guard offered(by: starts.me) != nil else {
             // A part may have been lost with its batch.
             let start = sentBytes == offer.count ? 0 : sentBytes
             sentBytes = min(offer.count, start + bytesMaximum - SchemaNote.partHeaderBytes)
             return .part(offset: UInt32(start), total: UInt32(offer.count), bytes: Array(offer[start..<sentBytes]))
         }
-        let members = starts.members.members.map { ReplicaID($0) }
+        var members = starts.members.members.map { ReplicaID($0) }
+        // As in any new cluster, a founder that is late has no say.
+        let (isInherited, heard) = (table.isInherited(by: cluster), members.filter { starts[$0] != nil })
+        if isInherited, 2 * heard.count > members.count { members = heard }
         let offers = members.map { member in offered(by: member).flatMap { $0 == own.stored ? own : ServiceSchema($0) }
         }
         let inForce = table.edition.flatMap { edition in
@@ -44,7 +53,8 @@ struct SchemaProposer {
         guard !offers.contains(where: { $0 == nil }),
             let source = SchemaChoice.next(
                 among: offers.compactMap(\.self),
-                learners: members.indices.filter { starts.learners.contains(members[$0]) }, inForce: inForce)
+                learners: members.indices.filter { starts.learners.contains(members[$0]) }, inForce: inForce,
+                isInherited: isInherited)
         else {
             settled = starts
             explain(Array(zip(members, offers)), inForce: inForce?.schema)
@@ -58,6 +68,14 @@ struct SchemaProposer {
     private mutating func explain(_ offers: [(member: ReplicaID, schema: ServiceSchema?)], inForce: ServiceSchema?) {
         awaitedMembers = 0
         guard own.stored != inForce?.stored else { return }
+        for case (let member, let other?) in offers
+        where !own.agrees(with: other, throughVersion: min(own.stored.version, other.stored.version)) {
+            awaitedMembers = 1 << UInt64(member.index)
+            return say(
+                .warning(
+                    "schema: replica \(member) has the same version with other migrations, transactions or moves: give all members the same program"
+                ))
+        }
         let additions = inForce.map(own.additions)
         guard additions?.isEmpty != true else { return }
         let awaited = offers.filter { $0.schema?.knows(allOf: own) != true }

@@ -35,6 +35,8 @@ package enum SchemaNote {
     /// Brings the offer of `source` into force, unless one of these starts has been replaced.
     case adopt(edition: Int, source: UInt8, starts: [UInt8: UInt64])
 
+    /// The start of an offer that never ends takes the sender's last one back.
+    static var withdrawal: SchemaNote { .part(offset: 0, total: 1, bytes: []) }
     /// What a part takes beside its bytes.
     static var partHeaderBytes: Int { 16 }
     static let wire: Wire<SchemaNote> = TransactionCoding.wire()
@@ -46,9 +48,14 @@ package struct SchemaTable {
         var offer: SchemaOffer?
         var parts: [UInt8] = []
     }
-    private struct Stored {
+    private struct Stored: Evolving {
         var edition: SchemaEdition?
         var seats: [UInt8: Seat] = [:]
+        var owner: (cluster: UInt64, hasInherited: Bool)?
+        var versionBeforeMigration: Int?
+        var replies: ReplyOrigin?
+
+        static var edits: [TypeEdit] { [.added("owner"), .added("versionBeforeMigration"), .added("replies")] }
     }
     static var offerBytesMaximum: Int { 4 << 20 }
     package static let offers: Wire<SchemaOffer> = TransactionCoding.wire()
@@ -63,9 +70,37 @@ package struct SchemaTable {
         self.stored = stored
     }
     /// None until the first note.
-    package var bytes: [UInt8] { stored.seats.isEmpty ? [] : Self.wire.encode(stored) }
+    package var bytes: [UInt8] {
+        stored.seats.isEmpty && edition == nil && versionBeforeMigration == nil ? [] : Self.wire.encode(stored)
+    }
 
     package var edition: SchemaEdition? { stored.edition }
+
+    var offeredSchemas: [ServiceSchema.Stored] { stored.seats.values.compactMap(\.offer?.schema) }
+
+    /// The version that is still executed, while the migration to a later one waits for open votes.
+    var versionBeforeMigration: Int? {
+        get { stored.versionBeforeMigration }
+        set { stored.versionBeforeMigration = newValue }
+    }
+    /// Set in a snapshot only. It differs between members, and nothing that they compare depends on it.
+    var replies: ReplyOrigin? {
+        get { stored.replies }
+        set { stored.replies = newValue }
+    }
+
+    /// Whether the edition is that of a backup, and this cluster has not used it yet.
+    func isInherited(by cluster: UInt64) -> Bool {
+        guard stored.edition != nil else { return false }
+        if let owner = stored.owner { return owner.cluster != cluster || owner.hasInherited }
+        let origins = stored.seats.values.compactMap(\.offer?.cluster)
+        return !origins.isEmpty && !origins.contains(cluster)
+    }
+    /// From here on that no longer depends on the offers, which come and go.
+    mutating func claim(for cluster: UInt64, hasInherited: Bool) {
+        if hasInherited, stored.owner?.cluster != cluster { stored.seats = [:] }
+        stored.owner = (cluster, hasInherited)
+    }
 
     func offer(of member: ReplicaID, start: Generation?) -> SchemaOffer? {
         stored.seats[UInt8(member.index)].flatMap { $0.generation == start?.rawValue ? $0.offer : nil }
@@ -87,6 +122,10 @@ package struct SchemaTable {
             seat.parts += bytes
             if seat.parts.count == total { (seat.offer, seat.parts) = (try? Self.offers.decode(seat.parts), []) }
             stored.seats[UInt8(member.index)] = seat
+            // The backup's own program runs here, so any later change is an upgrade like any other.
+            if let offer = seat.offer, offer.schema == edition?.stored, offer.schema.version == edition?.version {
+                stored.owner?.hasInherited = false
+            }
         case .adopt(let number, let source, let starts):
             let seats = stored.seats.filter { starts[$0.key] == $0.value.generation }
             let offers = seats.values.compactMap(\.offer)
@@ -98,6 +137,7 @@ package struct SchemaTable {
                 initialDigest: stored.edition.map(\.initialDigest)
                     ?? (offers.allSatisfy { $0.initialDigest == chosen.initialDigest } ? chosen.initialDigest : nil))
             stored.seats = seats
+            stored.owner?.hasInherited = false
         }
     }
 }

@@ -4,7 +4,7 @@ import TriremeCore
 public struct MachineCall: Sendable, Hashable {
     public enum Kind: UInt64, Sendable {
         case apply = 1
-        case snapshot, restore, digest, answer, fire, sessionEnded
+        case snapshot, restore, digest, answer, fire, sessionEnded, migration
     }
     public var kind: Kind
     /// The batch of an `apply`.
@@ -34,6 +34,7 @@ public struct MachineCall: Sendable, Hashable {
         case .apply: "apply (slot \(slot), lane \(lane), batch \(batch))"
         case .fire: "a timer (fire, slot \(slot))"
         case .sessionEnded: "sessionEnded (slot \(slot))"
+        case .migration: "a migration"
         case .snapshot: "snapshot"
         case .restore: "restore"
         case .digest: "digest"

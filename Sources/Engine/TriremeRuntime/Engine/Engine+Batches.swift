@@ -33,7 +33,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         gateway.tell(EnvelopeSupport(core: core, hearsQuorum: hearsQuorum), now: now)
         // The agreed time may have run slower than this host's clock.
         if execution.timers.dueAt <= now { reviewTimers() }
-        if schemas.isTyped, rounds.isNow || schemas.holdsCommands {
+        if schemas.hasLimits, rounds.isNow || schemas.holdsCommands {
             sealNote()
             guard failure == nil else { return }
         }

@@ -74,7 +74,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                     isActive: true)
             case .endOfSlot(let slot):
                 dropAbandoned()
-                guard follow(core.executor.cut.versions) else { return }
+                if schemas.hasLimits || core.executor.cut.versions != execution.followed {
+                    guard follow(core.executor.cut.versions) else { return }
+                    schemas.keeper?.endSlot()
+                    guard heedSchema() else { return }
+                }
                 states.endSlot(slot, time: core.executor.cut.timestamp, now: now)
                 continue
             case nil: return
@@ -98,8 +102,24 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     /// Returns whether execution may go on under the schema in force (PROTOCOL §21 ◆).
     mutating func heedSchema() -> Bool {
-        guard let reason = schemas.keeper?.takeObjection() else { return true }
+        guard let reason = schemas.takeObjection(now: now) else { return true }
         failure = EngineFailure(reason)
+        return false
+    }
+
+    /// Returns whether the program has executed the batch. If not, a snapshot has to lead past it ◆.
+    private mutating func heedLimits() -> Bool {
+        guard heedSchema() else { return false }
+        guard let obstacle = schemas.keeper?.obstacle else { return true }
+        guard !schemas.hasCaughtUp, bypass.begin(past: execution.cursor.slot, because: obstacle, core: &core, now: now)
+        else {
+            failure = EngineFailure(obstacle)
+            return false
+        }
+        note(
+            "state: this replica waits for another member's snapshot, and needs no help if one comes; otherwise, \(obstacle)"
+        )
+        rounds.isWanted = true
         return false
     }
 
@@ -136,6 +156,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     /// Executes the batch at the cursor, if it is at hand.
     private mutating func executeNext() -> Bool {
+        if bypass.isUndecided, bypass.beginAsJoiner(core: &core, now: now) { return false }
         guard let cell = batches.store.cell(execution.cursor.lane, execution.cursor.generation, execution.cursor.next)
         else {
             if execution.cursor.lacking != execution.cursor.next {
@@ -182,7 +203,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 cell.pointee.batch, payload: pool.payload(buffer), slot: execution.cursor.slot,
                 timestamp: execution.cursor.timestamp, isOwn: isOwn)
         }
-        guard !schemas.isTyped || heedSchema() else { return false }
+        guard !schemas.hasLimits || heedLimits() else { return false }
         if isDone {
             tally.counters.executedBatches += 1
             tally.counters.executedCommands += UInt64(commands)
@@ -253,7 +274,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         let surroundings = Reads.Surroundings(
             slot: max(core.executor.slot, execution.cursor.slot),
             timestamp: max(core.executor.cut.timestamp, execution.cursor.timestamp),
-            isStateWhole: !transfer.fetcher.holdsExecution && !core.snapshot.isLost && !core.snapshot.isRejected,
+            isStateWhole: !transfer.fetcher.holdsExecution && !core.snapshot.isLost && !core.snapshot.isRejected
+                && !schemas.holdsReads,
             sealed: own.sealed, executed: own.executed, refusal: refusal, hearsQuorum: hearsQuorum)
         let wasStalled = reads.isStalled
         let mayFollow = reads.serve(surroundings, before: batch, core: core, application: application) {

@@ -49,7 +49,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         report.versions = core.versions
         report.ordering =
             !core.proposers.isEmpty ? .rotating : core.election.currentBallot.kind == .fast ? .fast : .classic
-        if schemas.isTyped { report.schema = schemas.keeper?.report ?? SchemaReport() }
+        report.schema = schemas.keeper?.report ?? SchemaReport()
+        if settings.core.isWitness { report.schema.oldestNeededVersion = UInt64(core.versions.machine) }
         // In this order, since the second is known when the first ends.
         report.isCopyingFeeds = feeds.keeper?.isCopying == true
         report.lacksHeldEntries = feeds.keeper?.lacksHeld == true
@@ -134,7 +135,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         told.isLinkSlow = slowLinks.behind.contains(ReplicaID(member))
         guard member != settings.core.me.index else {
             told.silentNanoseconds = 0
-            told.knows = settings.core.offers
+            told.knows = core.offers
             told.slotsBehind = decided - min(decided, executedSlot)
             told.diskNanoseconds = reporting.disks[member].nanoseconds(now: now)
             told.isVoting =

@@ -58,9 +58,16 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if !core.membership.all.isSubset(of: core.membership.acceptors) {
             core.note(.outvoted(states.outvoted(among: core.membership.all)))
         }
-        if states.resync.donors != nil {
+        core.note(
+            .hasSnapshot(
+                log.device.isDurable && core.snapshot.slot > 0 && !core.snapshot.isLost && !states.comparison.hasDispute
+            ))
+        if states.resync.donors != nil || bypass.donors != nil {
             let fetched = transfer.fetcher.holdsExecution ? nil : transfer.fetcher.progress(log).0
             states.followResync(now: now, fetched: fetched, core: &core, tally: &tally)
+            if states.resync.donors == nil, let reason = bypass.turn(fetched: fetched, core: &core, now: now) {
+                failure = EngineFailure(reason)
+            }
         }
         vouch()
         rounds.turnDueAt = roundDue

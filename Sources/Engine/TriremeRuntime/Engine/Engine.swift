@@ -47,6 +47,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     var snapshots: SnapshotTaker
     var retention: LogRetention
     var transfer: SnapshotTransfer
+    var bypass: ReplayBypass
 
     /// Opens an engine: reads its log, and restores the state machine from the snapshot. Nothing is sent before ``start()``.
     ///
@@ -92,6 +93,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         }
         core.note(.logIsAlone(log.isAlone))
         transfer = SnapshotTransfer(settings: settings, blockBytes: log.snapshotBlockBytes)
+        bypass = ReplayBypass(
+            isJoiner: log.generation.epoch > settings.core.epoch && !settings.core.isWitness,
+            needsRecent: application.schemaKeeper?.needsRecentSnapshot == true)
         scrubber = DiskScrubber(roundNanoseconds: settings.scrubNanoseconds, blockBytes: log.snapshotBlockBytes)
         own = OwnLane(settings, isDurable: log.device.isDurable)
         states = StateWatch(
@@ -122,6 +126,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
 
     /// Opens for business: from here on things are sent. Everything recovered must be durable.
     public mutating func start() {
+        holdUpgrades(at: settings.heldVersion)
         core.finishRecovery(generation: settings.generation)
         tellStart()
         turnState.countedSlots = core.learner.commitIndex
@@ -175,6 +180,13 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
             core: &core)
         // A sequencer that executes nothing would soon order nothing.
         if let successor = donors.members.first { step(.handOver(to: ReplicaID(successor))) }
+    }
+
+    /// The operator's word that this replica lets no later version and no other types come into force; `nil` ends that.
+    public mutating func holdUpgrades(at version: UInt16?) {
+        core.note(.heldVersion(version))
+        schemas.keeper?.holdsUpgrades = version != nil
+        rounds.isWanted = true
     }
 
     // MARK: The core's effects

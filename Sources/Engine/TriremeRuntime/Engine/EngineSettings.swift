@@ -51,6 +51,8 @@ public struct EngineSettings: Sendable {
     public var refusesWhenDiverged = false
     /// Whether a replica goes on when a restored state has another digest than its snapshot names.
     public var acceptsLossyRestore = false
+    /// See ``Engine/holdUpgrades(at:)``.
+    public var heldVersion: UInt16?
 
     /// Clients are refused when nothing of theirs was decided for so long, in nanoseconds; 0: never.
     public var refuseAfterNanoseconds: UInt64 = 0

@@ -150,6 +150,7 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         case .snapshot(let number): snapshotRequest = number
         case .fail(let reason): engine.failure = EngineFailure(reason)
         case .readmit: engine.allowReadmission()
+        case .holdUpgrades(let version): engine.holdUpgrades(at: version)
         case .resync(let donor): engine.beginResync(from: donor)
         case .slowDisk(let factor): engine.log.device.slowDown(by: factor)
         }

@@ -15,6 +15,8 @@ public enum ShardRequest: Sendable, Equatable {
     case readmit
     /// The operator's word that this replica takes the state of a donor, or else that of the majority which has outvoted it.
     case resync(from: ReplicaID?)
+    /// See ``Engine/holdUpgrades(at:)``.
+    case holdUpgrades(at: UInt16?)
     /// The replica ends with this failure.
     case fail(String)
     /// For benchmarks: each operation of the disk takes so many times as long from now on.
@@ -23,7 +25,9 @@ public enum ShardRequest: Sendable, Equatable {
     /// Whether this one makes an earlier one needless.
     fileprivate func replaces(_ other: ShardRequest) -> Bool {
         switch (self, other) {
-        case (.handOver, .handOver), (.snapshot, .snapshot), (.resync, .resync), (.slowDisk, .slowDisk): true
+        case (.handOver, .handOver), (.snapshot, .snapshot), (.resync, .resync), (.slowDisk, .slowDisk),
+            (.holdUpgrades, .holdUpgrades):
+            true
         default: self == other
         }
     }

@@ -6,7 +6,8 @@ extension ReplicaReport {
     private static let own = [
         "readiness", "sequencer", "progressBytes", "progressTotalBytes", "way", "electionObstacle",
         "suspicionTimeoutNanoseconds", "electionTimeoutNanoseconds", "timeLeadNanoseconds", "areClocksInDoubt",
-        "hasDiverged", "schemaEdition", "schemaAwaitedMembers", "clientsWithoutSchema", "ordering",
+        "hasDiverged", "schemaEdition", "schemaAwaitedMembers", "clientsWithoutSchema", "oldestNeededVersion",
+        "holdsUpgrades", "ordering",
     ]
     private static func names(ofMember member: Int) -> [String] {
         [
@@ -44,6 +45,8 @@ extension ReplicaReport {
             "clientsWithoutSchema",
             "Of a typed service: remote clients at this replica that have not compared their types."
         ),
+        ("oldestNeededVersion", "Version of the state machine under which a restart would begin to execute the log."),
+        ("holdsUpgrades", "1 while this replica lets no new version or schema of the service come into force."),
         ("ordering", "The present round: 1 classic, 2 fast, 3 rotating."),
         (
             "member0SilentNanoseconds",
@@ -141,6 +144,8 @@ extension ReplicaReport {
         body(schema.edition)
         body(schema.awaitedMembers)
         body(schema.uncheckedClients)
+        body(schema.oldestNeededVersion)
+        body(schema.holdsUpgrades ? 1 : 0)
         body(ordering.rawValue)
         for member in members {
             body(member.silentNanoseconds)
@@ -208,6 +213,8 @@ extension ReplicaReport {
         schema.edition = values["schemaEdition"] ?? 0
         schema.awaitedMembers = values["schemaAwaitedMembers"] ?? 0
         schema.uncheckedClients = values["clientsWithoutSchema"] ?? 0
+        schema.oldestNeededVersion = values["oldestNeededVersion"] ?? 0
+        schema.holdsUpgrades = values["holdsUpgrades"] == 1
         epoch = UInt32(clamping: values["epoch"] ?? 1)
         role = values["isForgetful"] == 1 ? .observer : values["isSequencer"] == 1 ? .sequencer : .follower
         for member in 0..<count {

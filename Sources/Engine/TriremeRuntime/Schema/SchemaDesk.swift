@@ -4,12 +4,16 @@ import TriremeCore
 struct SchemaDesk {
     /// How long the first commands wait for a first schema that is about to come.
     private static var adoptionNanoseconds: UInt64 { 500_000_000 }
+    /// How long a program waits for its versions and types, where it cannot serve without them.
+    private static var unfitNanoseconds: UInt64 { 10_000_000_000 }
     static var doubt: String {
         "a program with other types than the first schema's has executed the log's first commands here"
     }
 
     let keeper: (any SchemaKeeper)?
     let isTyped: Bool
+    let hasLimits: Bool
+    private var awaitsFirstEdition: Bool
     /// A replica that knows no schema may have types that the others would misread. It finds that out when it catches up ◆.
     private(set) var holdsCommands: Bool
     /// What was decided when this replica first heard a quorum, and when it had executed that.
@@ -18,23 +22,32 @@ struct SchemaDesk {
 
     init(_ keeper: (any SchemaKeeper)?) {
         (self.keeper, isTyped) = (keeper, keeper?.isTyped == true)
-        holdsCommands = isTyped && keeper?.report.edition == 0
+        (hasLimits, awaitsFirstEdition) = (keeper?.hasLimits == true, isTyped && keeper?.report.edition == 0)
+        holdsCommands = awaitsFirstEdition || keeper?.unfitness != nil
+    }
+
+    var hasCaughtUp: Bool { caughtUpAt != nil }
+    var holdsReads: Bool { hasLimits && keeper?.unfitness != nil }
+
+    /// Why the replica must end.
+    func takeObjection(now: UInt64) -> String? {
+        if let objection = keeper?.takeObjection() { return objection }
+        guard holdsCommands, let caughtUpAt, now - caughtUpAt > Self.unfitNanoseconds else { return nil }
+        return keeper?.unfitness
     }
 
     /// - Parameter isInTouch: whether a quorum is heard, and execution waits for no snapshot.
     mutating func review(core: borrowing ReplicaCore, isInTouch: @autoclosure () -> Bool, now: UInt64) {
+        defer { holdsCommands = awaitsFirstEdition || keeper?.unfitness != nil }
         if caughtUpAt == nil, core.recalling.isProven, core.membership.isLatest, isInTouch() {
-            var decided = core.learner.commitIndex
-            for member in core.membership.others where core.heardAt(member) > 0 {
-                decided = max(decided, core.status(of: member).pointee.commitIndex)
-            }
-            target = target ?? decided
+            target = target ?? core.highestDecided
             guard core.executor.slot >= target ?? 0 else { return }
             caughtUpAt = now
             keeper?.noteCaughtUp()
         }
-        guard holdsCommands, let caughtUpAt else { return }
-        holdsCommands = keeper?.report.edition == 0 && now - caughtUpAt < Self.adoptionNanoseconds && mayAdopt(core)
+        guard awaitsFirstEdition, let caughtUpAt else { return }
+        awaitsFirstEdition =
+            keeper?.report.edition == 0 && now - caughtUpAt < Self.adoptionNanoseconds && mayAdopt(core)
     }
 
     /// Until a higher level is in force, a status cannot tell one.

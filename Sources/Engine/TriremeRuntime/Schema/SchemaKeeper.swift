@@ -6,6 +6,18 @@ public protocol SchemaKeeper: AnyObject {
     /// Whether the state machine has types to offer.
     var isTyped: Bool { get }
     var report: SchemaReport { get }
+    /// Whether there are batches that the state machine may be unable to execute.
+    var hasLimits: Bool { get }
+    /// Whether it has given up fields, cases or versions that an older snapshot may have.
+    var needsRecentSnapshot: Bool { get }
+    /// Why it has not executed the last batch. That holds until a snapshot replaces the state.
+    var obstacle: String? { get }
+    /// Why it can take no command or read under what is in force now.
+    var unfitness: String? { get }
+    /// While set, this replica lets no other types come into force.
+    var holdsUpgrades: Bool { get set }
+    /// Execution is between two slots. Runs the migrations that are due.
+    func endSlot()
     /// Takes a note at its place in the order.
     func take(note: UnsafeRawBufferPointer, of batch: BatchDescriptor)
     /// Why the replica must end after the last call into the application. Each reason is told once.
@@ -45,6 +57,9 @@ public struct SchemaReport: Equatable, Sendable {
     public var awaitedMembers: UInt64 = 0
     /// Remote clients of a typed service that have not compared their types.
     public var uncheckedClients: UInt64 = 0
+    /// The version under which a restart would begin to execute the log.
+    public var oldestNeededVersion: UInt64 = 0
+    public var holdsUpgrades: Bool = false
 
     public init() {}
 }

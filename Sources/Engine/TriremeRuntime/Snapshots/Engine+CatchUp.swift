@@ -45,7 +45,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             // The batches stay away because nobody requests them.
             if transfer.fetcher.takesShortcut { core.note(.decidedBatchArrived) }
             if let slot = transfer.fetcher.foreignSlot { return fail(foreignSlot: slot) }
-            transfer.fetcher.donors = states.resync.donors
+            transfer.fetcher.donors = states.resync.donors ?? bypass.donors
+            if core.isStranded { bypass.noteStranded(core: core, now: now) }
+            transfer.fetcher.leastSlot = bypass.leastSlot
             return transfer.fetcher.turn(now: now, mayBegin: mayBegin, core: &core, log: &log, network: &network)
         }
         do throws(EngineFailure) {

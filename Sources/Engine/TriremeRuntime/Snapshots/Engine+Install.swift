@@ -19,6 +19,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         let end = log.lastOffset
         step(.snapshotInstalled(slot: slot, cut: cut, members: transfer.fetcher.file.members?.membership))
         forgetCovered(by: cut)
+        bypass.noteInstalled(core: core)
         retention.note(snapshotSlot: slot)
         snapshots.forgetWishes()
         snapshots.adopt(at: log.endOffset)

@@ -15,6 +15,8 @@ struct SnapshotFetcher: ~Copyable {
     let settings: EngineSettings
     /// The only members whose snapshots will do; `nil`: anybody's.
     var donors: MemberSet?
+    /// No snapshot of an earlier slot will do.
+    var leastSlot: UInt64 = 0
     /// Set while a witness needs a snapshot above this slot to free its log.
     var copyAbove: UInt64?
     var shortcut: SnapshotShortcut = SnapshotShortcut()
@@ -94,6 +96,7 @@ struct SnapshotFetcher: ~Copyable {
     /// The slot above which a snapshot is of use: the last one executed; where the own snapshot is lost, one as new as that (§9 ◆).
     private func wantedAbove(_ core: borrowing ReplicaCore) -> UInt64 {
         if core.snapshot.isLost { return core.snapshot.slot - 1 }
+        if leastSlot > core.executor.slot { return leastSlot - 1 }
         if let copyAbove, !core.isStranded { return copyAbove }
         if let wish = shortcut.wish, phase == .asking, isOptional { return max(wish.slot, core.executor.slot) }
         // A rejected state is replaced by one of the same slot, too: an idle cluster has no later one.

@@ -78,7 +78,9 @@ public enum DirectoryStage: Equatable, Sendable {
     }
 
     /// Files that a running replica writes again when their content changes.
-    private static let notes: Set<String> = ["access", "addresses", "required-access", "schema", "store"]
+    private static let notes: Set<String> = [
+        "access", "addresses", "held-version", "required-access", "schema", "store",
+    ]
     /// There until a restored directory is whole.
     static let restoringName = "restoring"
     /// What a first start makes before its superblock is whole.

@@ -15,6 +15,7 @@ public struct BackupDescription: Sendable, Equatable {
     /// Of the state; `nil` below level 7.
     public var digest: UInt64?
     public var partitions: Int
+    package var versions: Versions
 
     /// A clusterID that a new cluster may have. Its first half is drawn.
     public func drawClusterID() -> String { LogIdentity.drawCluster(backupChecksum: checksum) }
@@ -262,7 +263,8 @@ extension BackupDescription {
         let snapshot = header.file.description
         self.init(
             slot: snapshot.slot, lengthBytes: snapshot.lengthBytes, checksum: snapshot.checksum, owner: header.owner,
-            timestamp: snapshot.cut.timestamp, digest: header.file.digest, partitions: header.partitions)
+            timestamp: snapshot.cut.timestamp, digest: header.file.digest, partitions: header.partitions,
+            versions: snapshot.cut.versions)
     }
 }
 

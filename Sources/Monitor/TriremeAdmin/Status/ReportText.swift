@@ -126,14 +126,21 @@ package enum ReportText {
         return text
     }
 
-    /// Empty unless the service is a typed one.
     private static func schema(_ report: ReplicaReport) -> [String] {
         let schema = report.schema
         let awaited = report.ids.filter { schema.awaitedMembers & 1 << $0 != 0 }.map(String.init).joined(
             separator: ", ")
         return [
             schema.edition == 0 ? nil : "edition \(schema.edition) of the service's schema is in force",
-            awaited.isEmpty ? nil : "this program's types come into force when replica \(awaited) runs with them, too",
+            awaited.isEmpty
+                ? nil
+                : "this program's types come into force when replica \(awaited) runs with them, too, and holds no upgrades",
+            schema.holdsUpgrades
+                ? "this replica holds upgrades of the service back, until trireme upgrade release" : nil,
+            schema.edition == 0 || schema.oldestNeededVersion == 0
+                || schema.oldestNeededVersion >= report.versions.machine
+                ? nil
+                : "a restart needs the code of version \(schema.oldestNeededVersion), until this replica's next snapshot",
             schema.uncheckedClients == 0 ? nil : "remote clients without a schema: \(schema.uncheckedClients)",
         ].compactMap(\.self)
     }

@@ -17,10 +17,11 @@ struct BackupCommand: ParsableCommand {
         commandName: "backup", abstract: "Write one consistent state of a running cluster to a file.",
         usage:
             "trireme backup <file> (--data <dir> | --at <host:port> --user <name>) [--shard <n>] [--allow-stale] [--key <file>]\n"
-            + "trireme backup verify <file> [--key <file>]\ntrireme backup collect <dir> --config <file> [--key <file>]",
+            + "trireme backup verify <file> [--data <dir>] [--key <file>]\ntrireme backup collect <dir> --config <file> [--key <file>]",
         discussion: """
             Asks a running replica for a snapshot, and copies it with its checksums. It holds every command that was acknowledged before. The \
-            cluster goes on meanwhile. trireme restore founds a new cluster with the file, and trireme backup verify checks it.
+            cluster goes on meanwhile. trireme restore founds a new cluster with the file, and trireme backup verify checks it: \
+            its checksums, and with --data also that the typed service which runs there can load it.
 
             Of a cluster with shards it makes a directory with all of them, or with --shard the file of one. Shards on other hosts come \
             through their admin addresses, with --user. trireme backup collect makes such a directory of files named shard-0, shard-1, ….
@@ -45,7 +46,15 @@ struct BackupCommand: ParsableCommand {
 
     func validate() throws {
         let replicas = [data, remote.at].count { $0 != nil }
-        guard verb != nil ? replicas == 0 && !allowStale && shard.id == nil : words.count == 1 && replicas == 1 else {
+        guard verb != "verify" || remote.at == nil && (data == nil || words[1] != "-") else {
+            throw ValidationError(
+                "a replica loads only a file of its own host: name that file, and the replica with --data")
+        }
+        guard
+            verb != nil
+                ? (verb == "verify" || replicas == 0) && !allowStale && shard.id == nil
+                : words.count == 1 && replicas == 1
+        else {
             throw ValidationError("name one file and --data or --at, or verify and one file")
         }
         guard (verb == "collect") == (config != nil) else {
@@ -66,7 +75,9 @@ struct BackupCommand: ParsableCommand {
             } else if BackupSet.isDirectory(words[1]) {
                 let set = try BackupSet(in: words[1])
                 try set.verify(in: words[1], key: key)
-                describe(set, fault: try prove(set))
+                let fault = try prove(set)
+                try load(set.shards.map { "\(words[1])/shard-\($0.shard)" })
+                describe(set, fault: fault)
             } else {
                 try verify()
             }
@@ -100,10 +111,34 @@ struct BackupCommand: ParsableCommand {
         Format.table([["shard", "slot", "time"]] + rows).forEach(Terminal.say)
     }
 
+    /// Has the program that runs in `data` restore the files into its memory.
+    private func load(_ files: [String]) throws {
+        guard let data else {
+            if isatty(STDERR_FILENO) != 0 {
+                Terminal.complain(
+                    "This checks only the checksums. Add --data to let a running typed service load the backup.")
+            }
+            return
+        }
+        let shard = try HostStatus(directory: data)?.own.first { $0.state == .ready }?.shard
+        let replica = try LocalReplica(data: data, shard: shard)
+        var progress = ByteProgress()
+        for file in files {
+            let paths = [file, key].compactMap { $0.map(ReplicaControl.word(ofPath:)) }
+            let ticket = try replica.ask("load-backup " + paths.joined(separator: " "))
+            while try replica.ask("backup-loaded \(ticket)") != "yes" {
+                progress.wait("loading \(file)")
+                usleep(20_000)
+            }
+            Terminal.say("the service in \(data) has loaded \(file), with the digest that it was written with")
+        }
+    }
+
     private func verify() throws {
         var progress = ByteProgress()
         let place = try BackupPlace(reading: words[1]).encrypted(withKeyFile: key)
         let found = try Backup.check(place) { progress.tell("reading", $0, of: $1) }
+        try load([words[1]])
         Terminal.say("\(place) is whole")
         let rows = [
             ("cluster", found.owner.cluster), ("slot", "\(found.slot)"),

@@ -14,7 +14,7 @@ struct SchemaCheck {
                 throw TriremeError(
                     .unsupportedVersion, "this client cannot read the service's schema: upgrade the client")
             }
-            if let conflict = own.conflict(with: theirs) {
+            if let conflict = own.conflict(asClientOf: theirs) {
                 throw TriremeError(
                     .unsupportedVersion, "this program's types do not fit the service's, since \(conflict.printable)")
             }

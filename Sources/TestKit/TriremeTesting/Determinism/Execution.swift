@@ -23,6 +23,9 @@ struct Execution {
         self.blueprint = blueprint
         self.version = version
         state = blueprint.make()
+        for step in stride(from: 2, through: version, by: 1) {
+            for partition in state { partition.migrateState(toVersion: step) }
+        }
     }
     var summary: StepResult.State { StepResult.State(digest: state.digest, nextTimer: state.nextTimer) }
 

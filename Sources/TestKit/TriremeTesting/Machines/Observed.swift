@@ -30,6 +30,8 @@ struct Observed<Machine: StateMachine & ~Copyable>: StateMachine {
     }
     var nextTimer: UInt64? { machine.nextTimer }
     var newestVersion: Int { machine.newestVersion }
+    var oldestCodeVersion: Int { machine.oldestCodeVersion }
+    func migrateState(toVersion version: Int) { machine.migrateState(toVersion: version) }
     var schemaLink: AnyObject? { machine.schemaLink }
     var digest: UInt64 { machine.digest }
 

@@ -3,7 +3,7 @@
 extension ReplicaCore {
     /// The kind of the next ballot that this replica takes. A new cluster settles its versions first, which takes a classic round.
     var kindToOpen: Ballot.Kind {
-        let raisesFirst = isFounding && !learner.committed.versions.covers(configuration.offers)
+        let raisesFirst = isFounding && !learner.committed.versions.covers(offers)
         // An adaptive successor keeps the kind.
         let goesOn = configuration.ordering == .adaptive && election.currentBallot.kind == .fast && mayGoFast
         return (configuration.ordering == .fast || goesOn) && !raisesFirst && allowsFast ? .fast : .classic

@@ -4,7 +4,7 @@ import TriremeConfiguration
 
 package enum FreeMemory {
     /// `nil` where the system does not tell.
-    static var bytes: Int? {
+    package static var bytes: Int? {
         let limit = trm_group_limits_find("/proc/self/cgroup", "/sys/fs/cgroup").memory_bytes
         return bytes(
             machine: try? SmallFile(path: "/proc/meminfo").readText(),
