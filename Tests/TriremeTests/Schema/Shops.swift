@@ -39,7 +39,8 @@ enum Shops {
     // MARK: Commands
 
     enum Plain: ShopCommand {
-        case card(Int, Int), cheque(Int, Int)
+        case card(Int, Int)
+        case cheque(Int, Int)
         static func pay(_ account: Int, _ euros: Int) -> Self { .cheque(account, euros) }
         var payment: (account: Int, euros: Int) {
             switch self {
@@ -48,7 +49,8 @@ enum Shops {
         }
     }
     enum Retiring: ShopCommand, Evolving {
-        case card(Int, Int), cheque(Int, Int)
+        case card(Int, Int)
+        case cheque(Int, Int)
         static var edits: [TypeEdit] { [.retired("cheque")] }
         static func pay(_ account: Int, _ euros: Int) -> Self { .card(account, euros) }
         var payment: (account: Int, euros: Int) {
@@ -70,14 +72,16 @@ enum Shops {
         }
     }
     enum Wrapped: ShopCommand {
-        case card(Int, Int), cheque(Account, Euros)
+        case card(Int, Int)
+        case cheque(Account, Euros)
         static func pay(_ account: Int, _ euros: Int) -> Self { .cheque(Account(raw: account), Euros(raw: euros)) }
         var payment: (account: Int, euros: Int) {
             if case .cheque(let account, let euros) = self { (account.raw, euros.raw) } else { (0, 0) }
         }
     }
     enum Swapped: ShopCommand {
-        case card(Int, Int), cheque(Euros, Account)
+        case card(Int, Int)
+        case cheque(Euros, Account)
         static func pay(_ account: Int, _ euros: Int) -> Self { .cheque(Euros(raw: euros), Account(raw: account)) }
         var payment: (account: Int, euros: Int) {
             if case .cheque(let euros, let account) = self { (account.raw, euros.raw) } else { (0, 0) }
