@@ -12,7 +12,7 @@ PORT: int = int(sys.argv[1])
 
 
 def connect(**options: Any) -> Any:
-    return redis.Redis(host="127.0.0.1", port=PORT, ssl=True, ssl_ca_certs="ca.pem", retry=None, **options)
+    return redis.Redis(host="127.0.0.1", port=PORT, ssl=True, ssl_ca_certs="ca.pem", retry=None, socket_timeout=60, **options)
 
 
 def raises(error: type[Exception], call: Callable[[], object]) -> None:

@@ -42,7 +42,9 @@ with Browser() as browser:
         expect(browser, f"{HEADLINE} === 'All 3 replicas serve their clients'", "a whole cluster is not shown as one")
         expect(browser, "/[1-9][0-9,]*of its own/.test(document.getElementById('replica-0').textContent)", "no load is shown")
         picture(browser, "whole-dark" if dark else "whole")
-    victim = json.loads(get("/cluster")[1])["members"][1]["status"]["processID"]
+    # On a busy machine a member may not answer in time.
+    answers = (json.loads(get("/cluster")[1])["members"][1]["status"] for _ in range(30))
+    victim = next(filter(None, answers))["processID"]
     os.kill(victim, signal.SIGKILL)
     expect(browser, f"{HEADLINE} === '2 of 3 replicas serve their clients'", "a killed replica is not missed")
     expect(browser, f"{CARD}.includes('silent')", "the killed replica does not look silent")
