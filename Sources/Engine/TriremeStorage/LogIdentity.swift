@@ -73,6 +73,9 @@ public struct LogGeometry: Hashable, Sendable {
 public struct LogOptions: Sendable {
     /// Writes that may be under way at once. `make bench` is slower with four.
     public var writesInFlight = 2
+    /// Whether the log keeps more in flight on a slow disk that works on many at once (``WriteDepth``). It then needs ``Log/advanceClock(to:)``.
+    public var findsDepth: Bool = false
+    var writeSlots: Int { findsDepth ? max(writesInFlight, WriteDepth.maximum) : writesInFlight }
     /// A write begins beside others only if they hold no more bytes than this, or if a whole write waits. Beside larger ones, `make bench` lost
     /// 5 % of its throughput, and the median latency at half load rose by a sixth. Without any overlap, a single command takes 6 % longer.
     public var overlapBytes = 16 << 10

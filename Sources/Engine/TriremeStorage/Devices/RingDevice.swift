@@ -40,6 +40,7 @@ public struct RingDevice: StorageDevice, ~Copyable {
     private var firstCompletion = 0
     private var completionCount = 0
     private var slowdown: UInt64 = 0
+    private var delay: UInt64 = 0
     /// When each completion may be taken.
     private var readyAt = InlineArray<64, UInt64>(repeating: 0)
     /// While the log starts.
@@ -75,6 +76,12 @@ public struct RingDevice: StorageDevice, ~Copyable {
 
     /// For benchmarks: holds each completion back until its operation has taken `factor` times as long.
     public mutating func slowDown(by factor: UInt64) { slowdown = factor }
+
+    /// For benchmarks: holds each completion back for so long, as a distant volume that works on many writes at once.
+    public mutating func delay(byNanoseconds nanoseconds: UInt64) { delay = nanoseconds }
+    public var heldUntil: UInt64 {
+        completionCount > 0 && readyAt[firstCompletion] > 0 ? readyAt[firstCompletion] : .max
+    }
 
     // MARK: polling
 
@@ -179,7 +186,9 @@ public struct RingDevice: StorageDevice, ~Copyable {
             to: StorageCompletion(token: operations[slot].token, result: Int(result)))
         let started = operations[slot].startedAt
         readyAt[(firstCompletion + completionCount) % Self.capacity] =
-            started == 0 ? 0 : started + slowdown * (trm_monotonic_nanoseconds() - started)
+            started == 0
+            ? (delay > 0 ? trm_monotonic_nanoseconds() + delay : 0)
+            : started + slowdown * (trm_monotonic_nanoseconds() - started)
         completionCount += 1
         if operations[slot].isPolled { polledCount -= 1 }
         operations[slot].isActive = false

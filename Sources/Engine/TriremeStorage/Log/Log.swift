@@ -132,6 +132,11 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
     public var recordsWaiting: UInt64 { stream.recordsWaiting }
     /// Whether the next write has to wait for one that is under way.
     public var isBusy: Bool { stream.isBusy }
+    /// When a write may begin although none has ended; `.max` where that is not in the future.
+    public var opensAt: UInt64 { !stream.isIdle && stream.opensAt > stream.now ? stream.opensAt : .max }
+    /// See ``WriteDepth/travelNanoseconds``.
+    public var travelNanoseconds: UInt64 { stream.depth.travelNanoseconds }
+    public mutating func advanceClock(to now: UInt64) { stream.now = max(stream.now, now) }
     /// Whether nothing is queued or under way.
     public var isIdle: Bool { stream.isIdle }
     /// The log's own pages: ``memoryBytes(_:)`` of them, for io_uring's registered region.

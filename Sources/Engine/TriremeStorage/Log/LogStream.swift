@@ -58,6 +58,8 @@ struct LogStream: ~Copyable {
     private let writes: UnsafeMutablePointer<StreamWrite>
     private var firstWrite: UInt64 = 0
     private var nextWrite: UInt64 = 0
+    private(set) var depth: WriteDepth = WriteDepth()
+    var now: UInt64 = 0
     let pieces: UnsafeMutablePointer<UnsafeRawBufferPointer>
     /// Records of completed writes that are still to be told: queue numbers.
     private var told: UInt64 = 0
@@ -84,8 +86,8 @@ struct LogStream: ~Copyable {
         reserveBytes = UInt64(options.reserveBytes ?? 2 * geometry.segmentBytes)
         mask = UInt64(options.queuedRecords - 1)
         records = .allocate(capacity: options.queuedRecords)
-        writes = .allocate(capacity: options.writesInFlight)
-        writes.initialize(repeating: StreamWrite(), count: options.writesInFlight)
+        writes = .allocate(capacity: options.writeSlots)
+        writes.initialize(repeating: StreamWrite(), count: options.writeSlots)
         pieces = .allocate(capacity: LogOptions.piecesPerWrite)
         self.memory = memory
     }
@@ -260,11 +262,14 @@ struct LogStream: ~Copyable {
         durableOffset = tail
     }
 
+    /// When the depth lets another write begin beside those in flight.
+    var opensAt: UInt64 { depth.opensAt(inFlight: Int(nextWrite - firstWrite)) }
+
     /// Whether the next write has to wait for one that is under way.
     var isBusy: Bool {
-        guard firstWrite < nextWrite else { return false }
+        guard firstWrite < nextWrite, now < opensAt else { return false }
         guard nextWrite - firstWrite < UInt64(options.writesInFlight) else { return true }
-        let begun = writes[Int((nextWrite - 1) % UInt64(options.writesInFlight))].endOffset
+        let begun = writes[Int((nextWrite - 1) % UInt64(options.writeSlots))].endOffset
         return begun - durableOffset > options.overlapBytes && tail - begun < options.bytesPerWrite
     }
 
@@ -303,10 +308,13 @@ struct LogStream: ~Copyable {
             write.bytes += bytes
         }
         submitted = write.end
+        write.begunAt = now
+        depth.noteBegun(inFlight: Int(nextWrite - firstWrite), now: now)
+        writeCounters.inFlightPeak = max(writeCounters.inFlightPeak, nextWrite - firstWrite + 1)
         writeCounters.writes &+= 1
         writeCounters.bytes &+= UInt64(write.bytes)
         writeCounters.batches &+= UInt64(batches)
-        writes[Int(nextWrite % UInt64(options.writesInFlight))] = write
+        writes[Int(nextWrite % UInt64(options.writeSlots))] = write
         nextWrite += 1
         return write
     }
@@ -323,7 +331,7 @@ struct LogStream: ~Copyable {
     /// A write is over. Its records are told by ``nextWritten()``; the durable prefix grows if nothing before it is
     /// missing (PROTOCOL §4 ◆): ``advanceDurable()``.
     mutating func endWrite(_ number: UInt32, result: Int) {
-        let i = Int(UInt64(number) % UInt64(options.writesInFlight))
+        let i = Int(UInt64(number) % UInt64(options.writeSlots))
         let write = writes[i]
         precondition(UInt32(truncatingIfNeeded: write.number) == number && !write.isDone, "a completion of no write")
         guard result == write.bytes else {
@@ -337,6 +345,7 @@ struct LogStream: ~Copyable {
             return
         }
         writes[i].isDone = true
+        if options.findsDepth { depth.noteEnded(begunAt: write.begunAt, isSmall: write.bytes <= 16 << 10, now: now) }
         told = write.first
         tellEnd = write.end
     }
@@ -358,7 +367,7 @@ struct LogStream: ~Copyable {
             head = submitted
         }
         while firstWrite < nextWrite {
-            let write = writes[Int(firstWrite % UInt64(options.writesInFlight))]
+            let write = writes[Int(firstWrite % UInt64(options.writeSlots))]
             guard write.isDone else { break }
             durableOffset = write.endOffset
             durableIndex = records[Int((write.end - 1) & mask)].lastIndex

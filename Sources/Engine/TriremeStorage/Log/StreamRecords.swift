@@ -25,6 +25,7 @@ struct StreamWrite {
     var pieces = 0
     var endOffset: UInt64 { offset + UInt64(bytes) }
     var isDone = false
+    var begunAt: UInt64 = 0
 }
 
 /// What has been handed to the device as log writes since the start; snapshots and superblocks not counted.
@@ -32,6 +33,8 @@ public struct LogWriteCounters: Sendable {
     public var writes: UInt64 = 0
     public var bytes: UInt64 = 0
     public var batches: UInt64 = 0
+    /// The most writes that were in flight at once.
+    public var inFlightPeak: UInt64 = 0
 }
 
 /// Where a scan ended and a writer goes on.
