@@ -70,6 +70,7 @@ let engine = layer(
         "TriremeStateMachine",
         "TriremeStorage", "TriremeTransactions", "TriremeWire"),
     module("TriremeReports", "CTrireme", "TriremeCore", "TriremeRuntime", "TriremeStorage", "TriremeTransport"),
+    module("TriremePlacement", "CTrireme", "TriremeConfiguration", "TriremeRuntime", "TriremeStorage"),
     .target(name: "CTrireme"),
     .systemLibrary(name: "CLZ4"))
 
@@ -78,7 +79,7 @@ let api = layer(
     "Sources/API",
     module(
         "Trireme", "CTrireme", "TriremeConfiguration", "TriremeControl", "TriremeCore", "TriremeExecution",
-        "TriremeReports",
+        "TriremePlacement", "TriremeReports",
         "TriremeRequests", "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
         "TriremeTyped", "TriremeWire", encryption, logging),
     module(
@@ -105,7 +106,8 @@ let sharding = layer(
     "Sources/Sharding",
     module(
         "TriremeShards", "CTrireme", "CTriremeSockets", "Trireme", "TriremeClient", "TriremeClientProtocol",
-        "TriremeControl", "TriremeExecution", "TriremeRuntime", "TriremeServer", "TriremeStorage", "TriremeWire",
+        "TriremeControl", "TriremeExecution", "TriremePlacement", "TriremeRuntime", "TriremeServer", "TriremeStorage",
+        "TriremeWire",
         encryption, logging))
 
 /// Keys, TLS and users. Only the trait Encryption builds them.
@@ -163,29 +165,33 @@ let programs = layer(
     "Sources/Programs",
     executable(
         "TriremeCLI", "CAllocations", "CTrireme", "Trireme", "TriremeBench", "TriremeBenchCommand", "TriremeBenchSuite",
-        "TriremeCLISupport", "TriremeCommands", "TriremeReports", "TriremeRuntime", "TriremeTerminal", "TriremeTuning",
+        "TriremeCLISupport", "TriremeCommands", "TriremePlacement", "TriremeReports", "TriremeRuntime", "TriremeShards",
+        "TriremeTerminal", "TriremeTuning",
         arguments),
     module(
         "TriremeCommands", "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeCLISupport", "TriremeClient",
         "TriremeClientProtocol",
-        "TriremeControl", "TriremeCore", "TriremeEncryption", "TriremeExecution", "TriremeKeyValue", "TriremeRESP",
-        "TriremeReports",
+        "TriremeControl", "TriremeCore", "TriremeEncryption", "TriremeExecution", "TriremeKeyValue", "TriremePlacement",
+        "TriremeRESP", "TriremeReports",
         "TriremeRuntime",
         "TriremeServer", "TriremeShards", "TriremeStorage", "TriremeTerminal", "TriremeTuning", arguments, logging),
     module("TriremeCLISupport", "TriremeConfiguration", "TriremeRuntime", "TriremeTerminal", arguments),
     module("TriremeTerminal", "CTrireme", "TriremeConfiguration", "TriremeText"),
-    module("TriremeTuning"),
+    module("TriremeTuning", "TriremeConfiguration"),
     executable("TriremeBenchCLI", "TriremeBenchCommand", "TriremeConfiguration", arguments),
     module(
         "TriremeBenchCommand", "CAllocations", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeTerminal",
+        "TriremeTuning",
         arguments, inWholeBinary("TriremeBenchSuite")),
     module(
-        "TriremeBench", "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeExecution", "TriremeReports",
+        "TriremeBench", "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeExecution",
+        "TriremePlacement", "TriremeReports",
         "TriremeRuntime", "TriremeStorage", "TriremeTerminal", "TriremeTransport", "TriremeTuning", histogram, logging,
         encryption, inWholeBinary("TriremeClient"), inWholeBinary("TriremeServer")),
     module(
-        "TriremeBenchSuite", "CTrireme", "Trireme", "TriremeBench", "TriremeCLISupport", "TriremeCore",
-        "TriremeEncryption", "TriremeExecution", "TriremeKeyValue", "TriremeReports", "TriremeRuntime", "TriremeShards",
+        "TriremeBenchSuite", "CTrireme", "CTriremeSockets", "Trireme", "TriremeBench", "TriremeCLISupport",
+        "TriremeClient", "TriremeClientProtocol", "TriremeCore", "TriremeEncryption", "TriremeExecution",
+        "TriremeKeyValue", "TriremePlacement", "TriremeReports", "TriremeRuntime", "TriremeShards",
         "TriremeStorage", "TriremeTerminal", logging),
     .target(name: "CAllocations"))
 
@@ -259,7 +265,9 @@ let tests = layer(
         resources: [.copy("Corpus.txt")], swiftSettings: unoptimized),
     suite("TriremeSimulatorCLITests", "TriremeSimulatorCLI"),
     suite("TriremeTestingTests", "Trireme", "TriremeSimulator", "TriremeTesting"),
-    suite("TriremeTuningTests", "TriremeCore", "TriremeTransport", "TriremeTuning"))
+    suite(
+        "TriremeTuningTests", "TriremeConfiguration", "TriremeCore", "TriremePlacement", "TriremeRuntime",
+        "TriremeTransport", "TriremeTuning"))
 
 let package = Package(
     name: "trireme",

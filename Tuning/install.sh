@@ -23,7 +23,7 @@ die() {
     exit 1
 }
 # Files of Tuning that go to share/trireme under the same names.
-shared() { (cd "$TUNING" && find irq.md limits.d profiles prometheus sysctl.d systemd tmpfiles.d tuned -type f ! -name '*.service'); }
+shared() { (cd "$TUNING" && find irq.md limits.d needrestart profiles prometheus sysctl.d systemd tmpfiles.d tuned -type f ! -name '*.service'); }
 # What programs are built with, one line for each file: its place below PREFIX, and its source.
 development() {
     local file root=$TUNING/..
@@ -82,6 +82,7 @@ install_files() {
     done
     while read -r file; do install -D -m 644 "$TUNING/$file" "$SHARE/$file"; done < <(shared)
     say "trireme is in $TO/bin, settings for the host in $SHARE; docs/operating/install.md says how to go on"
+    [ ! -d "$DESTDIR/etc/needrestart/conf.d" ] || say "needrestart would restart replicas: copy $SHARE/needrestart/trireme.conf to /etc/needrestart/conf.d"
     case ${PREFIX%/} in
         /usr | /usr/local) ;;
         ~ | ~/*) say "start replicas by hand: the unit trireme@.service cannot see home directories" ;;

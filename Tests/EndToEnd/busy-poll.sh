@@ -32,3 +32,10 @@ for host in 1 2; do
 done
 [ "$(cat /proc/sys/net/core/busy_read /proc/sys/net/core/busy_poll | sort -u)" != 0 ] || [ "$(polled 3)" = 0 ] || die "a host polls without the setting"
 say "busy polling: $(polled 1) datagrams with the latency profile, $(polled 2) with the setting, $(polled 3) without"
+
+# A link that comes up again has queues with other numbers.
+on 2 sh -c 'ip link set eth0 down && ip link set eth0 up'
+before=$(polled 2)
+polls_again() { answers 2 && [ "$(polled 2)" -gt $((before + 50)) ]; }
+eventually 60 polls_again || die "host 2 has not polled since its link came back"
+say "busy polling goes on after a link flap"

@@ -42,3 +42,11 @@ python3 "$ROOT/Tests/EndToEnd/relay.py" "$WORK/capture" $BASE_PORT,$((BASE_PORT 
 ! grep -aqE "$ID|clusterFile|beginMeasuring" "$WORK/capture" || die "the connection to a daemon shows plaintext"
 grep -q '^commands/s' <("$TRIREME" bench diff "$WORK/result.json" "$WORK/next.json") || die "bench diff shows no figures"
 say "daemons: one run at a time, no plaintext, and nothing is left of a controller that vanished"
+
+"$TRIREME" bench-daemon --listen 127.0.0.1:$((BASE_PORT + 3)) --token "$WORK/token" >"$WORK/clients.log" 2>&1 &
+CHILDREN+=($!)
+eventually 10 grep -q 'can be started' "$WORK/clients.log" || die "the client host does not listen"
+sed 's/"durability"/"waitForSlowMembers": true, &/' "$WORK/hosts.json" >"$WORK/other.json"
+cd "$WORK"
+says 'settings.waitForSlowMembers' measure --client-hosts 127.0.0.1:$((BASE_PORT + 3)) --group 239.77.9.1:$((BASE_PORT + 2)) --rate 1000 --seconds 0.3 --runs 1 --versus '--cluster other.json'
+say "daemons: two cluster files under a client host's load, without a restart"

@@ -8,7 +8,7 @@ SUITES = ".build/release/triremePackageTests.xctest --testing-library swift-test
 FEW_AT_ONCE = "SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH=8"
 MODELS = r"^Trireme(Core|Explorer|Simulator)Tests\."
 ENGINE_PARTS = r"^Trireme(Runtime|Storage|Transport)Tests\."
-ENGINE_TARGETS = " ".join(f"Trireme{name}Tests" for name in "Core Explorer Simulator Runtime Storage Transport".split())
+ENGINE_TARGETS = "Core Simulator Runtime Storage Transport"
 SMALL = "--traits Bench --scratch-path .build/bench"
 # Many fixed seeds of one mix. The regular stages keep the seeds that once failed, and ten of each mix.
 SWEEPS = "SeedsEndWell|distantSeeds|discordantSeeds|CircumstanceTests/eachIsMet|faultsMeetReplicasAtRest|LinkSetsOf"
@@ -23,11 +23,12 @@ def slow(name: str, command: str, *needs: str) -> Stage:
     return Stage(name, command, Load.ALONE, needs, timeout_seconds=3 * HOUR)
 
 
-def engine_suites(folder: str, options: str, *needs: str) -> list[Stage]:
+def engine_suites(folder: str, options: str, names: str, *needs: str) -> list[Stage]:
+    targets = " ".join(f"Trireme{name}Tests" for name in names.split())
     suites = f"{folder}/engine.xctest --testing-library swift-testing"
     return [
         # The next build of suites replaces the bundle.
-        Stage("build-engine", f"TRIREME_TEST_TARGETS='{ENGINE_TARGETS}' Tools/build 'the suites of the engine' --product triremePackageTests {options}; "
+        Stage("build-engine", f"TRIREME_TEST_TARGETS='{targets}' Tools/build 'the suites of the engine' --product triremePackageTests {options}; "
               f"cp {folder}/triremePackageTests.xctest {folder}/engine.xctest", Load.COMPUTES, needs, timeout_seconds=HOUR),
         Stage("engine-parts", f"{suites} --filter '{ENGINE_PARTS}'", Load.WAITS, ("build-engine",), "engine suites"),
         Stage("models", f"{suites} --filter '{MODELS}' --skip '{SWEEPS}'", Load.COMPUTES, ("build-engine",), "engine suites"),
@@ -42,9 +43,10 @@ def small_cluster(folder: str) -> Stage:
 SHIM = Stage("shim", "make shim-plain", Load.ALONE, groups="engine")
 
 # `./run test engine` shares the small build of `./run bench`, which has no BoringSSL and no SwiftNIO. So it leaves out the tests of encryption.
+# It also leaves out the explorer's, which take two of its 15 minutes.
 ENGINE_ALONE: list[Stage] = [
     SHIM,
-    *engine_suites(".build/bench/release", SMALL),
+    *engine_suites(".build/bench/release", SMALL, ENGINE_TARGETS),
     Stage("build", f"Tools/build 'the benchmark' --product trireme-bench {SMALL}", Load.COMPUTES, ("build-engine",), timeout_seconds=HOUR),
     small_cluster(".build/bench/release"),
 ]
@@ -53,7 +55,7 @@ REGULAR: list[Stage] = [
     SHIM,
     Stage("build", "Tools/build 'the products'; Tools/link-library .build/release .build/release/libtrireme.so", timeout_seconds=HOUR),
     small_cluster(".build/release"),
-    *engine_suites(".build/release", "", "build"),
+    *engine_suites(".build/release", "", f"{ENGINE_TARGETS} Explorer", "build"),
     Stage("build-suites", "Tools/build 'the suites' --build-tests --explicit-target-dependency-import-check error", Load.COMPUTES,
           ("build-engine",), timeout_seconds=HOUR),
     Stage("harness", "python3 -B -m unittest discover -s Tests/Runner; Tests/Runner/scripts.sh"),
@@ -62,7 +64,7 @@ REGULAR: list[Stage] = [
     # All tests of a process share a few threads. Beside anything that computes, their tasks would wait until their timeouts.
     Stage("replicas", rf"{FEW_AT_ONCE} {SUITES} --filter '^TriremeTests\.'", Load.ALONE, ("build-suites",), "suites"),
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{ENGINE_PARTS}|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
-    *scripts("chaos network switch daemons faults strangers sites", "networks"),
+    *scripts("chaos network switch daemons faults strangers sites cards", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
              "recover returning replacing shards moves comparing contained c-library operable container simulator", "processes"),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),

@@ -280,8 +280,8 @@ import TriremeTerminal
             (Self.file().replacingOccurrences(of: "10.0.0.3", with: "10.0.0"), ["member 2", "\"10.0.0\""]),
             (Self.file().replacingOccurrences(of: "5f0d", with: "5g0d"), ["clusterID", "32 hexadecimal digits"]),
             (
-                Self.file().replacingOccurrences(of: Self.interface, with: "\"windowBatches\": 3"),
-                ["interface is missing"]
+                Self.file().replacingOccurrences(of: "\"id\": 2", with: #""id": 2, "clientAddresses": ["[::1]:6379"]"#),
+                ["member 2", "without a port or brackets"]
             ),
         ]
         for (text, parts) in cases {

@@ -55,54 +55,39 @@ import TriremeTuning
         #expect(run("measure", "no.such.setting") == 2)
     }
 
-    @Test func placementBecomesProcessors() throws {
-        func place(_ placement: Profile.Placement, _ processors: [Int]) throws -> Placement {
-            try Placement(placement, processors: processors, node: { $0 / 4 })
+    @Test func applyChangesOnlyTriremesCardAndUndoPutsItBack() throws {
+        let root = try root()
+        defer { try? FileManager.default.removeItem(atPath: root) }
+        var files = [
+            "sys/devices/system/cpu/online": "0-7", "sys/devices/system/node/node1/cpulist": "4-7",
+            "sys/block/other/queue/scheduler": "none [bfq]", "sys/block/other/device/model": "x",
+        ]
+        for (card, interrupt) in [("eth1", 41), ("eth10", 42)] {
+            for name in ["device/numa_node", "device/msi_irqs/\(interrupt)", "napi_defer_hard_irqs"] {
+                files["sys/class/net/\(card)/\(name)"] = "1"
+            }
+            files["proc/irq/\(interrupt)/smp_affinity_list"] = "0-7"
         }
-        let any = try place(.init(.any, idle: .block), [0, 1])
-        #expect(any.reactorCPU == nil && any.node == nil && any.idle == .block && any.share == 2)
-        let own = try place(.init(.own, isOnNode: true, idle: .adaptive, spinMicroseconds: 20), [2, 3, 4, 5, 6])
-        #expect(own.reactorCPU == 6 && own.node == 1 && own.idle == .adaptive(spinNanoseconds: 20_000))
-        // Threads that execute stay on its node.
-        #expect(own.executionCPUs == [5, 4] && own.share == 3)
-        let fifth = try place(.init(.number(5), idle: .spin), [4, 5])
-        #expect(fifth.reactorCPU == 5 && fifth.executionCPUs.isEmpty && fifth.idle == .spin)
-        let error = #expect(throws: TuningError.self) { try place(.init(.number(0), idle: .spin), [4, 5]) }
-        #expect(error?.description.contains("this process may use 4, 5") == true)
-        #expect(Placement(idle: .spin).warning(processors: [3]) != nil)
-        #expect(Placement(idle: .spin).warning(processors: [3, 4]) == nil)
-        #expect(Placement(idle: .block).warning(processors: [3]) == nil)
-    }
-
-    private func standard(_ processors: [Int], quota: Int? = nil, replicasHere: Int, replica: Int) -> Placement {
-        .standard(processors.map { HostProcessor($0) }, quota: quota, replicasHere: replicasHere, replica: replica)
-    }
-    @Test func theStandardPlacementStaysWithinTheProcessesProcessors() {
-        #expect(standard([0, 1, 2], replicasHere: 1, replica: 0).reactorCPU == nil)
-        #expect(standard([8, 9, 10, 11], replicasHere: 1, replica: 0).reactorCPU == 8)
-        #expect(standard(Array(4..<16), replicasHere: 3, replica: 2).reactorCPU == 12)
-        #expect(!Placement.processors.isEmpty)
-        // With a quota: not pinned.
-        let many = Array(0..<64)
-        #expect(
-            standard(many, quota: 4, replicasHere: 1, replica: 0).idle == .adaptive(spinNanoseconds: 50_000))
-        for quota in [3, 4] {
-            let placement = standard(many, quota: quota, replicasHere: 1, replica: 0)
-            #expect(placement.reactorCPU == nil && placement.executionCPUs.isEmpty && placement.share == quota)
+        for (name, text) in files {
+            let file = URL(filePath: "\(root)/\(name)")
+            try FileManager.default.createDirectory(
+                at: file.deletingLastPathComponent(), withIntermediateDirectories: true)
+            try text.write(to: file, atomically: false, encoding: .utf8)
         }
-        #expect(standard(many, quota: 3, replicasHere: 1, replica: 0).idle == .block)
-        #expect(Placement(idle: .spin).warning(processors: many, quota: 1) != nil)
-    }
-
-    @Test func aReactorThatSharesProcessorsYieldsWhileItPolls() {
-        var shared = standard([0, 1], replicasHere: 3, replica: 0)
-        var own = standard([0, 1, 2, 3], replicasHere: 1, replica: 0)
-        #expect(shared.idle == .yielding(spinNanoseconds: 0))
-        shared.poll(forNanoseconds: 7)
-        own.poll(forNanoseconds: 7)
-        #expect(shared.idle == .yielding(spinNanoseconds: 7) && own.idle == .adaptive(spinNanoseconds: 7))
-        shared.poll(forNanoseconds: 0)
-        #expect(shared.idle == .block)
+        func changed() throws -> [String] {
+            try files.keys.sorted().compactMap { name in
+                let now = try read("\(root)/\(name)")
+                return now == files[name] ? nil : "\(name) \(now)"
+            }
+        }
+        #expect(run("apply", "--profile", "latency", "--root", root, "--interrupts") == 2)
+        #expect(run("plan", "--root", root, "--interface", "eth2") == 2)
+        for _ in 0..<2 {
+            #expect(run("apply", "--profile", "latency", "--root", root, "--interrupts", "--interface", "eth1") == 0)
+        }
+        #expect(try changed() == ["proc/irq/41/smp_affinity_list 4", "sys/class/net/eth1/napi_defer_hard_irqs 2"])
+        #expect(run("undo", "--root", root) == 0)
+        #expect(try changed().isEmpty && read(root + "/proc/sys/net/core/rmem_max") == "212992")
     }
 
     @Test func aReplicaThatExceedsTheMemoryLimitOfItsContainerIsRefused() throws {

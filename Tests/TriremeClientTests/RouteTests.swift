@@ -51,7 +51,9 @@ import TriremeClientProtocol
         #expect(clock.translate(Deadline.localBit | 5) == Deadline.localBit && clock.translate(5) == 5)
     }
 
-    @Test(arguments: ["", "a", "a:", ":1", "a:0", "a:65536", "tcp://a:1", "a:1,b:1", "10.0.0:1", "[::1]:1", "a b:1"])
+    @Test(arguments: [
+        "", "a", "a:", ":1", "a:0", "a:65536", "tcp://a:1", "a:1,b:1", "10.0.0:1", "::1:1", "[a]:1", "a b:1",
+    ])
     func aWrongAddressIsNamed(text: String) {
         let error = #expect(throws: TriremeError.self) { try RemoteClient(RemoteSettings(addresses: [text])) }
         #expect(error?.code == .invalidArgument && error?.message.contains("\"\(text)\"") == true)

@@ -203,42 +203,4 @@ private final class Counter: PartitionedStateMachine {
         try await waitUntil { !lines.containing("5 lines were dropped").isEmpty }
         #expect(lines.texts.withLock { $0.dropLast() }.elementsEqual((0..<ReplicaLog.backlog).map { "info: \($0)" }))
     }
-
-    // MARK: Placement
-
-    private func placement(
-        _ wanted: ThreadPlacement = .automatic, of replica: Int, at addresses: [String], here: [String] = []
-    ) throws -> Placement {
-        let configuration = Configuration(
-            clusterID: .random(), members: addresses.enumerated().map { .init(id: $0, address: $1) }, interface: "lo")
-        let neighbours = configuration.neighbours(of: replica, hostAddresses: Set(here.compactMap(IPv4.parse)))
-        return try Placement(
-            wanted, host: (0..<8).map { HostProcessor($0) }, quota: nil, replica: replica, neighbours: neighbours)
-    }
-
-    @Test func everyMemberWithAHostOfItsOwnIsPinned() throws {
-        let all = try (0..<3).map { try placement(of: $0, at: ["10.0.0.1", "10.0.0.2", "10.0.0.3"]) }
-        #expect(all.map(\.reactorCPU) == [0, 1, 2] && all.allSatisfy { $0.executionCPUs.count == 7 })
-    }
-
-    @Test func membersOfOneHostDivideIt() throws {
-        for (addresses, here) in [
-            (["10.0.0.1", "10.0.0.2", "10.0.0.2"], []),
-            (["10.0.0.1", "10.0.0.2", "10.0.0.3"], ["10.0.0.2", "10.0.0.3"]),
-        ] {
-            #expect(try [1, 2].map { try placement(of: $0, at: addresses, here: here).reactorCPU } == [0, 4])
-        }
-    }
-
-    @Test func placementIsASetting() throws {
-        let unpinned = try placement(.unpinned, of: 0, at: ["10.0.0.1"])
-        #expect(unpinned.reactorCPU == nil && unpinned.executionCPUs.isEmpty)
-        let pinned = try placement(.pinned(reactor: 5, execution: [6]), of: 0, at: ["10.0.0.1"])
-        #expect(pinned.reactorCPU == 5 && pinned.executionCPUs == [6] && pinned.share == 2)
-        for wrong in [ThreadPlacement.pinned(reactor: 8), .pinned(reactor: -1), .pinned(reactor: 1, execution: [1])] {
-            #expect(
-                #expect(throws: TriremeError.self) { try placement(wrong, of: 0, at: ["10.0.0.1"]) }?.code
-                    == .invalidConfiguration)
-        }
-    }
 }

@@ -67,35 +67,4 @@ import TriremeRuntime
         #expect(busy(commandNanoseconds: 100).batchesAhead == EngineSettings.handedBatches)
         #expect(busy(commandNanoseconds: 10_000).batchesAhead == 3)
     }
-
-    // MARK: Processors
-
-    /// Two nodes of eight cores with two threads each, numbered as Linux does: first threads first.
-    private let twoNodes = (0..<32).map { HostProcessor($0, node: $0 / 8 % 2, core: $0 % 16) }
-
-    @Test func aReplicaKeepsToOneNode() {
-        let first = Placement.standard(twoNodes, replicasHere: 1, replica: 0)
-        #expect(first.reactorCPU == 0 && first.node == 0 && first.share == 16)
-        #expect(first.executionCPUs == [1, 2, 3, 4, 5, 6, 7, 16, 17, 18, 19, 20, 21, 22, 23])
-        // Several take the nodes by turns, and parts of them.
-        let four = (0..<4).map { Placement.standard(twoNodes, replicasHere: 4, replica: $0) }
-        #expect(four.map(\.node) == [0, 1, 0, 1])
-        #expect(four.map(\.reactorCPU) == [0, 8, 4, 12])
-        let all = four.flatMap { [$0.reactorCPU!] + $0.executionCPUs }
-        #expect(all.sorted() == Array(0..<32))
-        // Whoever has a core has both of its threads.
-        #expect(four[2].executionCPUs == [5, 6, 7, 20, 21, 22, 23])
-        #expect(four.allSatisfy { placement in placement.executionCPUs.allSatisfy { $0 / 8 % 2 == placement.node } })
-    }
-
-    /// A container may have an uneven part of the machine.
-    @Test func unevenNodesAreShared() {
-        let uneven = [HostProcessor(3)] + (8..<19).map { HostProcessor($0, node: 1) }
-        for replicas in 1...3 {
-            let placements = (0..<replicas).map { Placement.standard(uneven, replicasHere: replicas, replica: $0) }
-            let pinned = placements.flatMap { [$0.reactorCPU].compactMap(\.self) + $0.executionCPUs }
-            #expect(Set(pinned).count == pinned.count && !pinned.contains(3))
-            #expect(placements.allSatisfy { $0.share >= 3 })
-        }
-    }
 }

@@ -112,9 +112,10 @@ import TriremeTuning
                 }
             if let setting { found[setting] = String(match.2) }
         }
+        // A file cannot know which card is Trireme's.
         var all: [String: String] = [:]
         for known in Profiles.all where known.tuned == profile {
-            all.merge(try wanted(known.name) { $0.isSettable }) { _, new in new }
+            all.merge(try wanted(known.name) { $0.isSettable && !$0.name.hasPrefix("card.") }) { _, new in new }
         }
         #expect(!all.isEmpty && found == all)
         // Each stands on one of Debian's.
@@ -137,8 +138,8 @@ import TriremeTuning
 
     @Test func unitsNameProfiles() throws {
         let folder = tuningFolder.appending(path: "systemd").path
-        // What a benchmark starts is placed as each run says. The drop-in for a log device is no profile.
-        let others: Set<String> = ["trireme-bench@.service", "log-device.conf"]
+        // The drop-in for a log device is no profile.
+        let others: Set<String> = ["log-device.conf"]
         for file in try FileManager.default.contentsOfDirectory(atPath: folder) where !others.contains(file) {
             let named = try lines("systemd/\(file)").compactMap {
                 $0.wholeMatch(of: /Environment=TRIREME_PLACEMENT=(\w+)/)

@@ -41,7 +41,18 @@ import TriremeTuning
         #expect(try refusal("\"name\"", "\"nmae\"").contains("\"nmae\" is not known"))
         #expect(try refusal("\"name\": \"mine\", ", "").contains("name is missing"))
         #expect(try refusal("\"a try\"", "5").contains("purpose has the wrong kind of value"))
-        #expect(try refusal("}}", "}").contains("this is not JSON"))
+        #expect(try refusal("}}", "}").contains("line 1, column 1"))
+    }
+
+    @Test func commentsWorkAndMistakesHaveALine() throws {
+        let saved = "\u{FEFF}// \"idle\" is mine\r\n" + good.replacing("}}", with: ",}, /* end */}")
+        #expect(try load(saved) == load(good))
+        let wrong =
+            "// \"idle\"\n"
+            + good.replacing("\n", with: "").replacing("\"idle\": \"adaptive\"", with: "\n\"idle\": \"nap\"")
+        #expect(
+            #expect(throws: TuningError.self) { try load(wrong) }?.description.contains(
+                "line 3: placement.idle is \"nap\"") == true)
     }
 
     @Test func namesAndFilesAreToldApart() throws {

@@ -195,7 +195,7 @@ P
     [ -z "$other" ] || die "a replica opens sockets that the unit forbids: $(echo $other)"
     ! grep -E 'mmap\(.*PROT_WRITE\|PROT_EXEC|mprotect\(.*PROT_EXEC|personality\(' "$own/strace" \
         || die "a replica does what MemoryDenyWriteExecute or LockPersonality forbids"
-    # ProtectSystem=strict: it writes to its own directory only, and to its notes in /dev/shm, which stays writable.
+    # It writes to its own directory only, and to its notes in /dev/shm, which stays writable.
     other=$(grep -E 'open(at)?\(.*(O_WRONLY|O_RDWR|O_CREAT)|(mkdir|rename|unlink)(at)?\(' "$own/strace" | grep -v ' = -1 ' \
         | grep -vE "\"($own/data|/dev/null|/dev/shm/trireme-|/proc/self/fd/)" || true)
     [ -z "$other" ] || die "a replica writes outside of its directory: $(head -2 <<<"$other")"

@@ -3,6 +3,7 @@ import CTrireme
 import Logging
 import TriremeCore
 import TriremeExecution
+import TriremePlacement
 import TriremeRuntime
 import TriremeStorage
 import TriremeTransport
@@ -10,7 +11,7 @@ import TriremeTransport
 extension ReactorOptions {
     init(
         _ configuration: Configuration, replica: Int, dataDirectory: String, format: Bool, countersPath: String?,
-        newestVersion: Int = 1, replicasHere: Int? = nil, logger: Logger
+        newestVersion: Int = 1, placement: Placement? = nil, replicasHere: Int? = nil, logger: Logger
     ) throws(TriremeError) {
         let quorums = try configuration.validatedQuorums()
         if format { try configuration.checkFounds() }
@@ -109,17 +110,14 @@ extension ReactorOptions {
                     id: ReplicaID(member.id), address: IPv4.parse(member.address) ?? 0,
                     formerAddress: member.formerAddress.flatMap(IPv4.parse)))
         }
+        let interface = configuration.interface(of: replica)
         let network = UDPNetworkOptions(
-            origin: origin, members: addresses, interface: configuration.interface,
+            origin: origin, members: addresses, interface: interface.name,
             multicastAddress: try Self.address(configuration.group.address), port: configuration.group.port)
         if let link = HostLink(network) {
             if let rate = link.bytesPerSecond { engine.catchUpLinkBytesPerSecond = rate }
             if !link.isLoopback { engine.spanHosts(followsPath: configuration.windowBatches == nil) }
         }
-        // Where only their number is known, a host has members that follow each other.
-        let neighbours =
-            replicasHere.map { count in Array(0..<count).map { replica / count * count + $0 } }
-            ?? configuration.neighbours(of: replica)
         self.init(
             engine: engine, network: network,
             identity: LogIdentity(
@@ -127,11 +125,16 @@ extension ReactorOptions {
                 replica: ReplicaID(replica)),
             geometry: geometry, logOptions: LogOptions(), isDurable: isDurable, dataDirectory: dataDirectory,
             format: format,
-            placement: try Placement(
-                configuration.placement, host: HostProcessor.here, quota: ContainerLimits.here.processors,
-                replica: replica, neighbours: neighbours),
-            countersPath: countersPath)
-        if let poll = configuration.pollMicroseconds { placement.poll(forNanoseconds: UInt64(poll) * 1_000) }
+            placement: placement ?? Placement(), countersPath: countersPath)
+        machineWarnings = interface.warnings(configuration)
+        if placement == nil {
+            let (plan, ids) = try configuration.machinePlan(
+                for: replica, dataDirectory: dataDirectory, replicasHere: replicasHere)
+            self.placement = plan.placements[ids.firstIndex(of: replica) ?? 0]
+            machineWarnings += plan.warnings
+        }
+        logOptions.findsDepth = true
+        if isDurable, configuration.windowBatches == nil { self.engine.diskBatches = 2 * window }
         partitions = configuration.partitions
         busyPollMicroseconds = UInt32(configuration.busyPollMicroseconds ?? 0)
         logDevice = own.logDevice

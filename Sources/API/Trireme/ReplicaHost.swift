@@ -5,6 +5,7 @@ import Synchronization
 import TriremeControl
 import TriremeCore
 import TriremeExecution
+import TriremePlacement
 import TriremeReports
 import TriremeRuntime
 import TriremeStorage
@@ -65,14 +66,15 @@ package final class ReplicaHost: Sendable {
     /// - Parameters:
     ///   - machine: the state in its initial state, with as many partitions as the configuration says. A witness does not use it.
     ///   - load: makes a source of commands that lives on the reactor's thread, instead of client ports.
-    ///   - placement: where the reactor runs and how it idles; `nil` leaves that to the number of processors.
+    ///   - placement: where the reactor runs and how it idles; `nil` leaves that to the planner.
     ///   - replicasHere: how many replicas share this machine; nil: as far as the members' addresses tell.
     ///   - beforeVoting: called once the directory is formatted and locked. If it returns a reason, the start fails.
     ///   - goesOn: asked ten times a second while the replica starts; it gives up the start when that says no.
     ///   - onFailure: called after the log's last lines when a replica that has started ends by itself. Its ports and files are free then.
     package static func start(
         _ configuration: Configuration, replica: Int, dataDirectory: String, format: Bool, joins: Bool = false,
-        machine: StateMachines, load: ((BufferPool) -> any (Gateway & ReplySink))?, countersPath: String?,
+        machine: StateMachines, diskDelayNanoseconds: UInt64 = 0, load: ((BufferPool) -> any (Gateway & ReplySink))?,
+        countersPath: String?,
         placement: Placement? = nil, replicasHere: Int? = nil, logger: Logger = Logger(label: "trireme"),
         wording: Wording = .command, beforeVoting: @escaping @Sendable () -> String? = { nil },
         goesOn: (StartProgress) -> Bool = { _ in true },
@@ -83,7 +85,7 @@ package final class ReplicaHost: Sendable {
         let machine = isWitness ? StateMachines(NoStateMachine()) : machine
         var chosen = try ReactorOptions(
             configuration, replica: replica, dataDirectory: dataDirectory, format: format, countersPath: countersPath,
-            newestVersion: machine.newestVersion, replicasHere: replicasHere, logger: logger)
+            newestVersion: machine.newestVersion, placement: placement, replicasHere: replicasHere, logger: logger)
         let log = try ReplicaLog(logger, wording: wording, threadPrefix: chosen.threadPrefix)
         // What the start has to say comes before its result.
         defer { log.flush() }
@@ -98,10 +100,12 @@ package final class ReplicaHost: Sendable {
         var schemas =
             isWitness ? SchemaSettings() : try SchemaSettings(for: machine, configuration, directory: dataDirectory)
         chosen.joins = joins
+        chosen.diskDelayNanoseconds = diskDelayNanoseconds
         let hold = UpgradeHold(in: dataDirectory)
         chosen.engine.heldVersion = isWitness ? nil : try hold.version
         chosen.beforeVoting = beforeVoting
-        if let placement { chosen.placement = placement }
+        let place = "placement: \(chosen.placement.sentence), members through \(chosen.network.interface)"
+        for warning in chosen.machineWarnings { log.tell(.warning(warning)) }
         if load == nil { chosen.engine.clients = ClientGateway.ports }
         let choice = chosen.chooseExecution(isWitness ? .fused : configuration.execution, partitions: machine.count)
         let calls = CallNotes()
@@ -136,8 +140,11 @@ package final class ReplicaHost: Sendable {
         let (feeds, archiving) = (FeedHub(configuration, files: files, tell: log.tell), files?.thread)
         do {
             let reactor = try Reactor(
-                options, observer: ReplicaNarrator(members: options.engine.core.members, tell: log.tell),
+                options,
+                observer: ReplicaNarrator(
+                    members: options.engine.core.members, notes: [place] + options.machineWarnings, tell: log.tell),
                 onEnd: {
+                    if options.shard != nil { RunningShards[dataDirectory] = nil }
                     OutgrownMark(in: dataDirectory).note(failure: $0?.description)
                     made.clients?.shut()
                     relay.post { feeds.close() }
@@ -179,14 +186,18 @@ package final class ReplicaHost: Sendable {
                 })
             // The start calls the state machine too.
             let watching = Self.watch(calls, board: reactor.board, log: log)
+            if options.shard != nil { RunningShards[dataDirectory] = options.placement }
             try reactor.start(whileTrue: goesOn)
+            log.tell(.info(place))
             life.started()
             let keeper = AddressKeeper(
                 reactor, entries: (0..<Limits.members).map { configuration.member($0)?.address ?? "" })
-            let chores = [
-                Chore("trireme-addresses") { if !reactor.hasEnded { keeper.review() } }, watching,
-                Chore("trireme-files") { fileGuard.review(reactor) },
-            ]
+            let card = options.busyPollMicroseconds > 0 ? [Chore("trireme-card") { reactor.reviewCard() }] : []
+            let chores =
+                card + [
+                    Chore("trireme-addresses") { if !reactor.hasEnded { keeper.review() } }, watching,
+                    Chore("trireme-files") { fileGuard.review(reactor) },
+                ]
             return ReplicaHost(
                 reactor: reactor, clients: made.clients, log: log, relay: relay, calls: calls, chores: chores,
                 limits: Client.Limits(configuration), feeds: feeds, schemas: schemas.board, keys: keys,
@@ -325,6 +336,7 @@ package final class ReplicaHost: Sendable {
         }
         return (report.role == .sequencer || report.sequencer == report.me) && hasOthers && !hasEnded
     }
+    package var placement: Placement { reactor.options.placement }
     package func slowDisk(by factor: UInt64) { reactor.send(.slowDisk(factor: factor)) }
     /// The time that a command would see now, in microseconds since 1970; `nil` while the replica does not know it.
     package var agreedTime: UInt64? {

@@ -46,7 +46,7 @@ extension Configuration {
             throw TriremeError(
                 .invalidConfiguration,
                 "members: \"\(name)\" is \(address) on this machine, where the other members do not reach it: give it its address in "
-                    + "the network in /etc/hosts, or write that address")
+                    + "the network in /etc/hosts, or write that address", cause: PassingCause())
         }
     }
 }
@@ -97,14 +97,16 @@ package enum HostName {
         guard let first = found.first else {
             throw TriremeError(
                 .invalidConfiguration,
-                "\(subject), which has no IPv4 address: add one to /etc/hosts or the DNS, or write the address")
+                "\(subject), which has no IPv4 address: add one to /etc/hosts or the DNS, or write the address",
+                cause: PassingCause())
         }
         // Each replica might take another one.
         guard found.count == 1 else {
             let list = found.map(IPv4.description).joined(separator: ", ")
             throw TriremeError(
                 .invalidConfiguration,
-                "\(subject), which has \(found.count) IPv4 addresses (\(list)): write the one that the other members reach it at"
+                "\(subject), which has \(found.count) IPv4 addresses (\(list)): write the one that the other members reach it at",
+                cause: PassingCause()
             )
         }
         return first

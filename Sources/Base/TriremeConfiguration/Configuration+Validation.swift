@@ -157,6 +157,7 @@ extension Configuration {
                     "members: member \(index) has \(name) \"\(text)\"; an IPv4 address and a port are needed, such as 10.0.0.\(index + 1):7500"
                 )
             }
+            try member.validateClientAddresses()
             guard let port = member.respPort else { continue }
             guard port > 0 else {
                 throw Self.invalid("members: member \(index) has respPort 0; a port from 1 to 65535 is needed")
@@ -166,7 +167,7 @@ extension Configuration {
                     "members: \(other) and \(index) both have respPort \(port) at \(member.address); give each its own")
             }
         }
-        guard !interface.isEmpty, interface.utf8.count < 16 else {
+        guard interface.utf8.count < 16 else {
             throw Self.invalid(
                 "interface is \"\(interface)\"; the name of a network interface is needed (ip link lists them)")
         }

@@ -20,6 +20,8 @@ public struct Configuration: Sendable, Equatable {
         public var address: String
         /// TCP port of its RESP front end, where it has one.
         public var respPort: UInt16?
+        /// The IPv4 addresses, IPv6 addresses or host names at which ``respPort`` and ``clientPort`` serve clients. Empty: at ``address``.
+        public var clientAddresses: [String] = []
         /// The address that it had before, while it moves to ``address``: the others accept its datagrams from both.
         public var formerAddress: String?
         /// "ADDRESS:PORT" at which `trireme serve` tells browsers and collectors how the replica fares; `nil`: nowhere.
@@ -216,7 +218,7 @@ public struct Configuration: Sendable, Equatable {
     public var founded: Founding?
     /// With ``founded``: the epoch whose members are listed. Each change of the members begins another epoch.
     public var epoch: Int = 1
-    /// Name of the network interface for multicast.
+    /// Name of the network interface for multicast. Empty: the one that has this member's address.
     public var interface: String
     /// The multicast addresses and the UDP ports that the members use.
     public var group: Group
@@ -256,6 +258,8 @@ public struct Configuration: Sendable, Equatable {
     public var execution: Execution = .automatic
     /// Where this replica's threads run. Replicas of one cluster may differ.
     public var placement: ThreadPlacement = .automatic
+    /// From `--placement`. It takes the place of ``placement`` and ``pollMicroseconds``.
+    package var profile: PlacementProfile?
     /// Whether a batch's commands fail with `outcomeUnknown` where the state machine finishes some of their replies and not all. Otherwise the
     /// last ones get empty replies, and the replica logs it.
     public var strictReplies: Bool = false
@@ -339,7 +343,7 @@ public struct Configuration: Sendable, Equatable {
 
     /// Describes a cluster, with defaults for all other settings. It checks nothing: ``validate()`` does, and so does a replica's start.
     public init(
-        clusterID: ClusterID, members: [Member], interface: String, group: Group = Group(),
+        clusterID: ClusterID, members: [Member], interface: String = "", group: Group = Group(),
         quorums: QuorumSystem? = nil, durability: Durability = .disk
     ) {
         self.clusterID = clusterID

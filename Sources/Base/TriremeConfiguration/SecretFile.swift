@@ -17,8 +17,8 @@ package struct SecretFile: Sendable {
     }
 
     /// A refusal that begins with the file's kind and path.
-    package func refusal(_ rest: String) -> TriremeError {
-        TriremeError(.invalidConfiguration, "\(kind) \(path.isEmpty ? "\"\"" : path.printable) \(rest)")
+    package func refusal(_ rest: String, cause: (any Error)? = nil) -> TriremeError {
+        TriremeError(.invalidConfiguration, "\(kind) \(path.isEmpty ? "\"\"" : path.printable) \(rest)", cause: cause)
     }
     private var reason: String { String(cString: strerror(errno)) }
 
@@ -29,7 +29,8 @@ package struct SecretFile: Sendable {
         let file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
         guard file >= 0 else {
             throw refusal(
-                "cannot be read (\(reason)): " + (errno == ENOENT ? remedy : "give this user read access to it"))
+                "cannot be read (\(reason)): " + (errno == ENOENT ? remedy : "give this user read access to it"),
+                cause: PassingCause())
         }
         defer { close(file) }
         var status = stat()

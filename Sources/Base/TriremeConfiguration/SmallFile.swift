@@ -17,7 +17,9 @@ package struct SmallFile {
         remedy: String = "check its owner, its permissions and its disk"
     ) throws(TriremeError) -> [UInt8]? {
         func unreadable(_ number: Int32) -> TriremeError {
-            TriremeError(code, "\(path) cannot be read (\(String(cString: strerror(number)))): \(remedy)")
+            TriremeError(
+                code, "\(path) cannot be read (\(String(cString: strerror(number)))): \(remedy)",
+                cause: [EACCES, EISDIR].contains(number) ? nil : PassingCause())
         }
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else {

@@ -89,3 +89,8 @@ public struct TriremeError: Error, Sendable, CustomStringConvertible {
     /// The same text as ``message``.
     public var description: String { message }
 }
+
+/// The cause of an error that may pass by itself: a disk that is not mounted yet, a secret that an agent has yet to deliver, a name that is moving.
+package struct PassingCause: Error {
+    package init() {}
+}

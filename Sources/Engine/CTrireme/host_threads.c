@@ -19,16 +19,54 @@
 #include "host.h"
 
 // The mask the process was started with: later the main thread itself may be pinned.
-static cpu_set_t allowed;
+static cpu_set_t at_start;
 
 __attribute__((constructor)) static void remember_allowed(void) {
-    CPU_ZERO(&allowed);
-    if (sched_getaffinity(0, sizeof allowed, &allowed) < 0) CPU_SET(0, &allowed);
+    CPU_ZERO(&at_start);
+    if (sched_getaffinity(0, sizeof at_start, &at_start) < 0) CPU_SET(0, &at_start);
 }
 
-int trm_cpu_count(void) { return CPU_COUNT(&allowed); }
+/// The first mask and the main thread's present one, which follows the cpuset. Returns whether they are equal.
+static bool wanted_mask(cpu_set_t *mask) {
+    if (sched_getaffinity(getpid(), sizeof *mask, mask) < 0) *mask = at_start;
+    bool is_unchanged = CPU_EQUAL(mask, &at_start);
+    CPU_OR(mask, mask, &at_start);
+    return is_unchanged;
+}
+
+static void cut_to_cpuset(void *mask) {
+    if (sched_setaffinity(0, sizeof(cpu_set_t), mask) == 0) sched_getaffinity(0, sizeof(cpu_set_t), mask);
+}
+
+/// A changed mask means a pinned main thread or another cpuset. A thread that asks for all CPUs finds out which.
+static cpu_set_t allowed_now(void) {
+    cpu_set_t mask;
+    trm_thread probe;
+    if (!wanted_mask(&mask) && trm_thread_start(&probe, cut_to_cpuset, &mask, TRM_CPU_INHERIT, "trireme-cpus") == 0)
+        trm_thread_join(probe);
+    return mask;
+}
+
+/// The kernel never moves a thread off an isolated CPU. So a thread that the reactor starts would stay on the reactor's.
+static void avoid_isolated(cpu_set_t *mask) {
+    FILE *file = fopen("/sys/devices/system/cpu/isolated", "re");
+    if (!file) return;
+    cpu_set_t rest = *mask;
+    for (unsigned first, last; fscanf(file, "%u", &first) == 1; fgetc(file)) {
+        if (fscanf(file, "-%u", &last) != 1) last = first;
+        for (unsigned cpu = first; cpu <= last && cpu < CPU_SETSIZE; cpu++) CPU_CLR(cpu, &rest);
+    }
+    fclose(file);
+    if (CPU_COUNT(&rest) > 0) *mask = rest;
+}
+
+int trm_cpu_count(void) {
+    cpu_set_t allowed = allowed_now();
+    return CPU_COUNT(&allowed);
+}
 
 int trm_cpu_list(int *cpus, int capacity) {
+    cpu_set_t allowed = allowed_now();
     int count = 0;
     for (int cpu = 0; cpu < CPU_SETSIZE; cpu++) {
         if (!CPU_ISSET(cpu, &allowed)) continue;
@@ -48,23 +86,13 @@ int trm_cpu_node(int cpu) {
     return node < 0 ? 0 : node;
 }
 
-int trm_cpu_core(int cpu) {
-    char path[96], list[64];
-    snprintf(path, sizeof path, "/sys/devices/system/cpu/cpu%d/topology/thread_siblings_list", cpu);
-    FILE *file = fopen(path, "re");
-    if (!file) return cpu;
-    // "2,66" or "2-3": the lowest comes first.
-    int core = fgets(list, sizeof list, file) ? atoi(list) : cpu;
-    fclose(file);
-    return core;
-}
-
 static int mask_of(int cpu, cpu_set_t *mask) {
     if (cpu < 0) {
-        *mask = allowed;
+        wanted_mask(mask);
+        avoid_isolated(mask);
         return 0;
     }
-    if (cpu >= CPU_SETSIZE || !CPU_ISSET(cpu, &allowed)) return -EINVAL;
+    if (cpu >= CPU_SETSIZE) return -EINVAL;
     CPU_ZERO(mask);
     CPU_SET(cpu, mask);
     return 0;
@@ -74,6 +102,14 @@ int trm_thread_pin(int cpu) {
     cpu_set_t mask;
     int error = mask_of(cpu, &mask);
     if (error < 0) return error;
+    return -pthread_setaffinity_np(pthread_self(), sizeof mask, &mask);
+}
+
+int trm_thread_confine(const int *cpus, int count) {
+    if (count == 0) return trm_thread_pin(-1);
+    cpu_set_t mask;
+    CPU_ZERO(&mask);
+    for (int i = 0; i < count; i++) CPU_SET(cpus[i], &mask);
     return -pthread_setaffinity_np(pthread_self(), sizeof mask, &mask);
 }
 

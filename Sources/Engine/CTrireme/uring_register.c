@@ -1,6 +1,7 @@
 // Files, the region and provided buffers: what is made known to the kernel once, at start.
 #define _GNU_SOURCE
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -147,8 +148,9 @@ int trm_ring_busy_poll(trm_ring *ring, uint32_t microseconds) {
     return io_uring_register((unsigned)ring->uring.ring_fd, TRM_REGISTER_NAPI, &napi, 1);
 }
 
-bool trm_socket_has_napi(int descriptor) {
-    unsigned id = 0;
-    socklen_t length = sizeof id;
-    return getsockopt(descriptor, SOL_SOCKET, SO_INCOMING_NAPI_ID, &id, &length) == 0 && id != 0;  // not a site: it may fail
+void trm_ring_replace_socket(trm_ring *ring, int former, int successor) {
+    struct io_uring_sync_cancel_reg all = {
+        .fd = former, .flags = IORING_ASYNC_CANCEL_FD | IORING_ASYNC_CANCEL_ALL, .timeout = {.tv_nsec = 10000000}};
+    io_uring_register((unsigned)ring->uring.ring_fd, IORING_REGISTER_SYNC_CANCEL, &all, 1);
+    dup3(successor, former, O_CLOEXEC);
 }

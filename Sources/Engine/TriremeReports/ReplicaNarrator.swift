@@ -3,12 +3,15 @@ import TriremeRuntime
 
 public final class ReplicaNarrator: ReactorObserver {
     private let members: Int
+    /// See ``CountersReader/notes``.
+    private let notes: [String]
     private let tell: @Sendable (LogLine) -> Void
     private var chronicle: Chronicle
 
     /// - Parameter tell: takes each line for the log.
-    public init(members: Int, tell: @escaping @Sendable (LogLine) -> Void) {
+    public init(members: Int, notes: [String] = [], tell: @escaping @Sendable (LogLine) -> Void) {
         self.members = members
+        self.notes = notes
         self.tell = tell
         chronicle = Chronicle(members: members)
     }
@@ -30,7 +33,7 @@ public final class ReplicaNarrator: ReactorObserver {
 
     public func openCounters(path: String) -> (any CountersSink)? {
         do {
-            return try CountersWriter(path: path, members: members)
+            return try CountersWriter(path: path, members: members, notes: notes)
         } catch {
             tell(.warning(error.description))
             return nil

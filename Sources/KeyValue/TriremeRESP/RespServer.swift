@@ -30,7 +30,7 @@ package final class RespServer: Sendable {
     /// `nil` for a node, which uses an event loop of its host.
     private let ownThreads: MultiThreadedEventLoopGroup?
     private let node: RespClusterNode?
-    let listener: any Channel
+    let listeners: [any Channel]
     let loops: [RespLoop]
     /// The port that it listens on.
     package let port: Int
@@ -43,7 +43,7 @@ package final class RespServer: Sendable {
     ///     still answer its last clients.
     ///   - threads: event loops, each with a client of its own. A node has one.
     package init(
-        host: String, port: Int, threads: Int = 1, provider: any RespClientProvider,
+        host: String, otherHosts: [String] = [], port: Int, threads: Int = 1, provider: any RespClientProvider,
         configuration: RespConfiguration = RespConfiguration(), logger: Logger, patienceMilliseconds: Int = 5_000
     ) async throws {
         let node = configuration.node
@@ -57,47 +57,59 @@ package final class RespServer: Sendable {
                 RespLoop(eventLoop, provider, configuration, shared, logger)
             }.get()
         }
+        var listeners: [any Channel] = []
         do {
             let loops = loops
             let keepAlive = ChannelOptions.Types.SocketOption.Value(configuration.keepAliveSeconds)
-            let bootstrap = ServerBootstrap(group: group)
-                .serverChannelOption(.backlog, value: 1024)
-                .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
-                .serverChannelInitializer { channel in
-                    channel.eventLoop.makeCompletedFuture {
-                        try channel.pipeline.syncOperations.addHandlers([
-                            RespAcceptErrors(logger), AcceptBackoffHandler(shouldForwardIOErrorCaught: false),
-                        ])
+            func makeBootstrap() -> ServerBootstrap {
+                ServerBootstrap(group: group)
+                    .serverChannelOption(.backlog, value: 1024)
+                    .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
+                    .serverChannelInitializer { channel in
+                        channel.eventLoop.makeCompletedFuture {
+                            try channel.pipeline.syncOperations.addHandlers([
+                                RespAcceptErrors(logger), AcceptBackoffHandler(shouldForwardIOErrorCaught: false),
+                            ])
+                        }
                     }
-                }
-                .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
-                // Clients whose machine is gone say nothing more. Three questions a third of the time apart settle it.
-                .childChannelOption(.socketOption(.so_keepalive), value: 1)
-                .childChannelOption(.tcpOption(.init(rawValue: TCP_KEEPIDLE)), value: keepAlive)
-                .childChannelOption(.tcpOption(.init(rawValue: TCP_KEEPINTVL)), value: max(1, keepAlive / 3))
-                .childChannelOption(.tcpOption(.init(rawValue: TCP_KEEPCNT)), value: 3)
-                .childChannelOption(.autoRead, value: false)
-                // Else the end of the input ends the connection before the log has answered.
-                .childChannelOption(.allowRemoteHalfClosure, value: true)
-                .childChannelOption(.maxMessagesPerRead, value: 1)
-                .childChannelOption(
-                    .recvAllocator,
-                    value: AdaptiveRecvByteBufferAllocator(
-                        minimum: 4_096, initial: 16_384, maximum: configuration.readBytes)
-                )
-                // The system would take megabytes from each client that reads nothing, and then drop the packets of all.
-                .childChannelOption(.tcpOption(.init(rawValue: TCP_NOTSENT_LOWAT)), value: 128 << 10)
-                // Replies below the mark are not counted as unread.
-                .childChannelOption(.writeBufferWaterMark, value: .init(low: 32_768, high: 65_536))
-                .childChannelInitializer { channel in
-                    let id = shared.accepted.add(1, ordering: .relaxed).newValue
-                    guard let loop = loops[ObjectIdentifier(channel.eventLoop)] else {
-                        preconditionFailure("a connection on an event loop of another server")
+                    .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
+                    // Clients whose machine is gone say nothing more. Three questions a third of the time apart settle it.
+                    .childChannelOption(.socketOption(.so_keepalive), value: 1)
+                    .childChannelOption(.tcpOption(.init(rawValue: TCP_KEEPIDLE)), value: keepAlive)
+                    .childChannelOption(.tcpOption(.init(rawValue: TCP_KEEPINTVL)), value: max(1, keepAlive / 3))
+                    .childChannelOption(.tcpOption(.init(rawValue: TCP_KEEPCNT)), value: 3)
+                    .childChannelOption(.autoRead, value: false)
+                    // Else the end of the input ends the connection before the log has answered.
+                    .childChannelOption(.allowRemoteHalfClosure, value: true)
+                    .childChannelOption(.maxMessagesPerRead, value: 1)
+                    .childChannelOption(
+                        .recvAllocator,
+                        value: AdaptiveRecvByteBufferAllocator(
+                            minimum: 4_096, initial: 16_384, maximum: configuration.readBytes)
+                    )
+                    // The system would take megabytes from each client that reads nothing, and then drop the packets of all.
+                    .childChannelOption(.tcpOption(.init(rawValue: TCP_NOTSENT_LOWAT)), value: 128 << 10)
+                    // Replies below the mark are not counted as unread.
+                    .childChannelOption(.writeBufferWaterMark, value: .init(low: 32_768, high: 65_536))
+                    .childChannelInitializer { channel in
+                        let id = shared.accepted.add(1, ordering: .relaxed).newValue
+                        guard let loop = loops[ObjectIdentifier(channel.eventLoop)] else {
+                            preconditionFailure("a connection on an event loop of another server")
+                        }
+                        return channel.eventLoop.makeCompletedFuture { try loop.accept(channel, id: id) }
                     }
-                    return channel.eventLoop.makeCompletedFuture { try loop.accept(channel, id: id) }
+            }
+            for host in [host] + otherHosts {
+                var bootstrap = makeBootstrap()
+                // Otherwise :: would also take the port at every IPv4 address.
+                if host.contains(":") {
+                    bootstrap = bootstrap.serverChannelOption(.socket(.init(IPPROTO_IPV6), IPV6_V6ONLY), value: 1)
                 }
-            listener = try await Self.bind(bootstrap, host, port, patienceMilliseconds, logger)
+                let port = listeners.first?.localAddress?.port ?? port
+                listeners.append(try await Self.bind(bootstrap, host, port, patienceMilliseconds, logger))
+            }
         } catch {
+            for listener in listeners { try? await listener.close() }
             // The replica must not wake a loop that has ended.
             for loop in loops.values { try? await loop.eventLoop.submit { loop.close() }.get() }
             node?.leave()
@@ -106,7 +118,8 @@ package final class RespServer: Sendable {
         }
         (self.ownThreads, self.node) = (ownThreads, node)
         self.loops = Array(loops.values)
-        self.port = listener.localAddress?.port ?? port
+        self.listeners = listeners
+        self.port = listeners[0].localAddress?.port ?? port
         shared.port.store(self.port, ordering: .relaxed)
         shared.connectionsMaximum.store(configuration.connectionsMaximum, ordering: .relaxed)
         if configuration.keepsTime, let loop = self.loops.first { loop.eventLoop.execute { loop.startClock() } }
@@ -132,13 +145,17 @@ package final class RespServer: Sendable {
         }
     }
 
+    package func onEachThread(_ job: @escaping @Sendable () -> Void) {
+        for loop in loops { loop.eventLoop.execute(job) }
+    }
+
     package var connections: (open: Int, maximum: Int) {
         (loops[0].shared.connections.load(ordering: .relaxed), loops[0].configuration.connectionsMaximum)
     }
 
     /// Ends listening and all connections.
     package func stop() async {
-        try? await listener.close()
+        for listener in listeners { try? await listener.close() }
         for loop in loops { try? await loop.eventLoop.submit { loop.close() }.get() }
         node?.leave()
         try? await ownThreads?.shutdownGracefully()

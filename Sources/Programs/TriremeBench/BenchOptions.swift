@@ -77,6 +77,11 @@ package struct BenchOptions: Sendable {
     /// On this machine each replica is a site of its own, named by its number.
     package var sequencer = Configuration.Sequencer.anywhere
 
+    /// The load does not come from the replicas' own processes. With a target there are no replicas.
+    package var load: LoadOptions?
+    package var profile: PlacementProfile?
+    package var diskDelayMicroseconds: Int = 0
+
     package init() {}
 
     /// What the header of a batch, and that of a command where it has one, leave room for.
@@ -96,6 +101,7 @@ package struct BenchOptions: Sendable {
                 "--command-bytes is \(commandBytes); a command of the \(service.name) service has at least "
                     + "\(service.commandBytesMinimum) bytes")
         }
+        try load?.validate(self)
         try devices.validate(replicas: replicas, isDurable: durability == .disk)
         if let logMebibytes, !(64...65_536).contains(logMebibytes) || logMebibytes % Self.logSegments != 0 {
             throw CLIError("--log is \(logMebibytes) MiB; a multiple of 16 from 64 to 65536 is needed")
@@ -117,6 +123,11 @@ package struct BenchOptions: Sendable {
         }
         guard commandMicroseconds == 0 || service.name == BenchService.counter.name else {
             throw CLIError("--command-cost is of the counter service: leave it out, or --service \(service.name)")
+        }
+        guard (0...100_000).contains(diskDelayMicroseconds), diskDelayMicroseconds == 0 || durability == .disk else {
+            throw CLIError(
+                "--disk-delay is \(diskDelayMicroseconds); it must be 0 to 100000 microseconds, and needs --durability disk"
+            )
         }
         try validateReads()
         try validateSessions()
@@ -195,6 +206,12 @@ package struct BenchOptions: Sendable {
     }
 
     package var json: JSON {
+        guard load?.hasTarget == true, case .object(let all) = allJSON else { return allJSON }
+        return .object(
+            all.filter { ["commandBytes", "payload", "rate", "seconds", "warmupSeconds", "load"].contains($0.name) })
+    }
+
+    private var allJSON: JSON {
         .members([
             "replicas": .integer(replicas), "durability": .string(durability.rawValue),
             "commandBytes": .integer(commandBytes), "batchBytes": .integer(batchBytes),
@@ -220,6 +237,8 @@ package struct BenchOptions: Sendable {
             "kill": fault?.json(.kill) ?? .null, "stop": fault?.json(.stop) ?? .null,
             "slow": fault?.json(.slow) ?? .null,
             "slowDisk": fault?.json(.slowDisk) ?? .null, "sequencer": .string(sequencer.word),
+            "load": load?.json ?? .null, "placement": profile.map { .string($0.words) } ?? .null,
+            "diskDelayMicroseconds": .integer(diskDelayMicroseconds),
             // Settings of the hosts' file that no option names.
             "mtu": hosts?.configuration.mtu.map(JSON.integer) ?? .null,
             "sealAfterMicroseconds": hosts.map { .integer($0.configuration.sealAfterMicroseconds) } ?? .null,

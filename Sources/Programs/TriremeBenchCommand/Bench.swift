@@ -1,10 +1,11 @@
-// `trireme bench`: options by the contract; what they mean is in TriremeBench.
 import ArgumentParser
 import Glibc
 import Trireme
 import TriremeBench
 import TriremeCLISupport
 import TriremeTerminal
+// `trireme bench`: options by the contract; what they mean is in TriremeBench.
+import TriremeTuning
 
 #if Programs
     import TriremeBenchSuite
@@ -27,6 +28,8 @@ package struct Bench: ParsableCommand {
               trireme bench --limits
               trireme bench --sweep --seconds 5 --report curve.html
               trireme bench --cluster cluster.json
+              trireme bench --runs 5 --versus "--window 8"
+              trireme bench --target redis://10.0.0.1:6379 --rate 50000
             """, subcommands: [BenchDiff.self])
 
     @Option(
@@ -36,7 +39,7 @@ package struct Bench: ParsableCommand {
     var cluster: String?
     @Option(
         help: ArgumentHelp(
-            "With --cluster: what trireme keygen has written (default: bench.token beside the cluster file).",
+            "With --cluster or --client-hosts: what trireme keygen has written (default: bench.token beside the cluster file).",
             valueName: "file"))
     var token: String?
 
@@ -215,6 +218,28 @@ package struct Bench: ParsableCommand {
             "Write the percentiles as HdrHistogram's plotters read them, in microseconds; - is standard output.",
             valueName: "file"))
     var hgrm: String?
+    @Option(
+        help: ArgumentHelp(
+            "Where the reactors run and how they idle, as for serve: \(Profiles.names), or a JSON file.",
+            valueName: "name|file"))
+    var placement: String?
+    @Option(
+        help: ArgumentHelp(
+            "Add so much to each disk write, as a network volume that works on many at once.", valueName: "microseconds"
+        ))
+    var diskDelay: Int = 0
+    @Option(
+        help: ArgumentHelp(
+            "Repeat the run, and report medians, ranges and merged histograms (default: 1, or 5 with --versus).",
+            valueName: "n"))
+    var runs: Int?
+    @Option(
+        parsing: .unconditional,
+        help: ArgumentHelp(
+            "Interleave the runs (A) with runs that have these options too (B), and compare them.", valueName: "options"
+        ))
+    var versus: String?
+    @OptionGroup(title: "Client hosts, and clusters that serve") var load: BenchLoadOptions
 
     enum Switch: String, ExpressibleByArgument, CaseIterable { case off, on }
     enum Payload: String, ExpressibleByArgument, CaseIterable { case padding, orders, random }
@@ -236,6 +261,11 @@ package struct Bench: ParsableCommand {
             throw ValidationError(
                 "--commands has the commands themselves: leave \(payload == nil ? "--command-bytes" : "--payload") out")
         }
+        if let runs, !(1...1_000).contains(runs) { throw ValidationError("--runs is \(runs); it must be 1 to 1000") }
+        guard runs == nil && versus == nil || !limits && !sweep && report == nil else {
+            throw ValidationError(
+                "--limits, --sweep and --report are for one run: leave them out, or --runs and --versus")
+        }
         _ = try options()
         _ = try chosenService()
     }
@@ -243,6 +273,28 @@ package struct Bench: ParsableCommand {
     package init() {}
 
     package func run() throws {
+        let words = Array(CommandLine.arguments.drop { $0 != "bench" }.dropFirst())
+        var sides = [try side(words)]
+        if let more = versus?.split(whereSeparator: \.isWhitespace).map(String.init) {
+            let other: Bench
+            do { other = try Bench.parse(words + more) } catch {
+                throw ValidationError("in --versus: \(Bench.message(for: error))")
+            }
+            sides.append(try other.side(words + more))
+        }
+        if json == "-" { OutputFile.reserveStandardOutput() }
+        let signals = SignalWatch()
+        guard runs == nil, versus == nil else { throw ExitCode(BenchSeries(sides, runs: runs ?? 5).run(signals)) }
+        throw ExitCode(BenchRun(sides[0].options, service: sides[0].service, signals: signals).run())
+    }
+
+    /// - Parameter words: those that this command was parsed from.
+    private func side(_ words: [String]) throws -> BenchSeries.Side {
+        let names = words.filter { $0.hasPrefix("--") }.map { $0.prefix { !"= ".contains($0) } }
+        if load.target != nil, let other = names.first(where: { !BenchLoadOptions.namesWithTarget.contains($0) }) {
+            throw ValidationError(
+                "\(other) is for replicas that the benchmark starts, and with --target it starts none: leave it out")
+        }
         var options = try options()
         do {
             if let commands { try options.readCommands(from: commands) }
@@ -250,18 +302,18 @@ package struct Bench: ParsableCommand {
             Terminal.complain("trireme bench: \(error)")
             throw ExitCode(2)
         }
-        if json == "-" { OutputFile.reserveStandardOutput() }
         options.isBrief = Terminal.isInteractive && !verbose
         // The replicas log to standard error, which may go elsewhere.
         options.hidesLog = isatty(STDERR_FILENO) == 1 && !verbose
-        let signals = SignalWatch()
-        throw ExitCode(BenchRun(options, service: try chosenService(), signals: signals).run())
+        return (options, try chosenService())
     }
 
     /// The hosts to measure, if they are not this machine.
     private func hosts() throws -> HostsOptions? {
         guard let cluster else {
-            guard token == nil else { throw ValidationError("--token goes with --cluster, which names the hosts") }
+            guard token == nil || load.clientHosts != nil else {
+                throw ValidationError("--token goes with --cluster, which names the hosts")
+            }
             return nil
         }
         for (name, isGiven) in [
@@ -382,6 +434,9 @@ package struct Bench: ParsableCommand {
         }
         options.sequencer = sequencer.map(Configuration.Sequencer.init(word:)) ?? file?.sequencer ?? options.sequencer
         options.fault = try fault()
+        do { options.profile = try placement.map(Profile.find)?.placement } catch { throw ValidationError("\(error)") }
+        options.diskDelayMicroseconds = diskDelay
+        try load.apply(to: &options, token: token, cluster: cluster)
         return options
     }
 }

@@ -10,13 +10,13 @@ struct BenchDiff: ParsableCommand {
         abstract: "Show what differs between two reports of trireme bench --json.",
         discussion: """
             First the options and hosts that differ, then the figures with their ratio, then counters that changed much. The speed of a \
-            machine wanders: repeat both runs, interleaved, before you believe a small difference.
+            machine wanders: compare with trireme bench --versus before you believe a small difference.
             """)
 
     @Argument(help: ArgumentHelp("The earlier report.", valueName: "before.json"))
     var before: String
-    @Argument(help: ArgumentHelp("The later one.", valueName: "after.json"))
-    var after: String
+    @Argument(help: ArgumentHelp("The later one. A report of --versus has both.", valueName: "after.json"))
+    var after: String?
 
     func run() throws {
         do {

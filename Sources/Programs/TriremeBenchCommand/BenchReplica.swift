@@ -30,6 +30,9 @@ package struct BenchReplicaCommand: ParsableCommand {
     @Flag var quiet = false
     @Option var networkNamespace: String?
     @Option var replicasHere: Int?
+    @Option var placement: String?
+    @Option var listen: String?
+    @Option var diskDelay: UInt32 = 0
 
     package init() {}
 
@@ -45,6 +48,8 @@ package struct BenchReplicaCommand: ParsableCommand {
                 service: service, parent: parent, allocations: { trm_allocations() })
             replica.networkNamespace = networkNamespace
             replica.clients = clients
+            replica.configuration.adopt(profile: placement.flatMap(PlacementProfile.init(words:)))
+            (replica.listen, replica.diskDelayNanoseconds) = (listen, UInt64(diskDelay) * 1_000)
             replica.sessions = sessions
             (replica.tasks, replica.together, replica.usesExecutor) = (tasks, together, executor)
             replica.payload = try BenchPayload(payload, commandsPath: BenchWorkspace.commands(beside: config))

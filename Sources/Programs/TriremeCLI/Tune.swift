@@ -7,11 +7,11 @@ struct Tune: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Compare this machine's settings with a profile, set them, or measure one.",
         discussion: """
-            Nothing is changed but by `tune apply` and, while it runs, by `tune measure`. Profiles: \(Profiles.all.map {
+            Nothing is changed but by `tune apply`, `tune undo` and, while it runs, by `tune measure`. Profiles: \(Profiles.all.map {
                 "\n  \($0.name): \($0.purpose)"
             }.joined())
             """,
-        subcommands: [TuneCheck.self, TuneApply.self, TuneMeasure.self, TuneBenchAs.self])
+        subcommands: [TunePlan.self, TuneCheck.self, TuneApply.self, TuneUndo.self, TuneMeasure.self, TuneBenchAs.self])
 }
 
 /// What `tune check` and `tune apply` are both told.
@@ -20,7 +20,5 @@ struct TuneTarget: ParsableArguments {
         help: ArgumentHelp(
             "\(Profiles.names), or a JSON file like those in \(TuningFiles.folder)/profiles.", valueName: "name|file"))
     var profile: String
-    /// A directory that stands for "/", for tests.
-    @Option(help: .hidden)
-    var root = "/"
+    @OptionGroup var machine: TuneMachine
 }

@@ -77,7 +77,8 @@ struct Serve: ParsableCommand {
             let hasShards = !member.configuration.shards.isEmpty
             subject = ": \(hasShards ? "host" : "replica") \(member.id)"
             guard !member.configuration.isOperable || !hasShards && member.entry.role == .witness else {
-                throw CLIError(
+                throw TriremeError(
+                    .invalidConfiguration,
                     "\(member.source) has operable, so its cluster runs an embedded service, and not the key-value store: start that service "
                         + "here, or take the setting out of a key-value cluster's file")
             }
@@ -87,8 +88,9 @@ struct Serve: ParsableCommand {
             ServeOutput.flush(orExitWith: 0)
         } catch {
             ServeOutput.write { [subject] in _ = fail("serve" + subject, error) }
-            ServeOutput.flush(orExitWith: 1)
-            throw ExitCode(1)
+            let code = FinalFailure.exitCode(for: error)
+            ServeOutput.flush(orExitWith: code)
+            throw ExitCode(code)
         }
     }
 
@@ -125,7 +127,7 @@ struct Serve: ParsableCommand {
             }
         if let joinAddress, hasRun { try member.compare(with: joinAddress, directory: data, credentials) }
         try member.apply(own, directory: data)
-        member.prepare(skipsLost: skipLost)
+        member.prepare(skipsLost: skipLost, profile: try placement.map(Profile.find)?.placement)
         return (member, join && !hasRun)
     }
 
@@ -146,16 +148,15 @@ struct Serve: ParsableCommand {
             )
         }
         member.required?.notices.forEach(Announcer.warn)
-        let access = try Access(member.configuration, address: member.entry.address)
+        let access = try Access(member.configuration, address: member.entry.advertisedAddresses[0])
         warn(member.configuration)
         access.warnings.forEach(Announcer.warn)
         return access
     }
 
     private func serve(_ member: ServedMember, joins: Bool, _ signals: SignalWatch) throws {
-        var configuration = member.configuration
+        let configuration = member.configuration
         let access = try access(for: member, hasClients: member.entry.role != .witness)
-        let placement = try chosenPlacement(&configuration)
         var logger = logger
         let admin = try startAdmin(configuration, replica: member.id, access, &logger)
         defer { if let server = admin?.server { blocking { await server.stop() } } }
@@ -166,7 +167,7 @@ struct Serve: ParsableCommand {
         var supervisor = SoleSupervisor(member, directory: data, signals: signals, keys: keys, announcer: announcer)
         try ServedReplica(
             configuration: configuration, id: member.id, directory: data, source: member.source,
-            mode: format ? .format : joins ? .join : .open, placement: placement, access: access, logger: logger,
+            mode: format ? .format : joins ? .join : .open, placement: nil, access: access, logger: logger,
             site: admin?.site
         ).run(under: &supervisor)
     }
@@ -200,24 +201,31 @@ struct Serve: ParsableCommand {
         let stuck = served.end()
         if leftAt != nil { announcer.say("host \(member.id) was removed from the cluster, and ends") }
         if hasFailed, let first = served.shards.first {
-            throw CLIError("no shard runs; shard \(first.id): \(first.failure?.message ?? "")")
+            let isFinal = served.shards.allSatisfy { $0.failure.map(FinalFailure.isFinal) == true }
+            throw TriremeError(
+                isFinal ? .dataDirectory : .stopped, "no shard runs; shard \(first.id): \(first.failure?.message ?? "")"
+            )
         }
         guard !stuck.isEmpty else { return }
         throw CLIError("\(Configuration.list("shard", stuck)) did not end in time: check the disk")
     }
 
     private func prepareHost(_ member: ServedMember) throws -> (served: ServedHost, plan: HostPlan, access: Access) {
-        guard placement == nil else {
-            throw CLIError("--placement is for one replica, and a host places its shards itself: leave it out")
-        }
         let present = try HostBase.configuration(from: member.configuration, host: member.id, dataDirectory: data)
         let plan = try HostPlan(present, host: member.id, dataDirectory: data)
         guard
             try !plan.parts.isEmpty || join || DirectoryFile(in: data, of: present.clusterID).read() != nil
                 || host.found != nil
         else {
-            throw CLIError(
+            throw TriremeError(
+                .invalidConfiguration,
                 "no shard in \(member.source) has this host among its members: start it with --join, and it waits for shards"
+            )
+        }
+        plan.machine.warnings.forEach(Announcer.warn)
+        if member.entry.clientAddresses.isEmpty, present.members.contains(where: { !$0.clientAddresses.isEmpty }) {
+            Announcer.warn(
+                "other hosts have clientAddresses and this one has none, so clients are sent to \(member.entry.address): set them in its entry, or give --client-address"
             )
         }
         let hasClients = plan.parts.contains { $0.configuration.member($0.member)?.role != .witness }
@@ -229,7 +237,7 @@ struct Serve: ParsableCommand {
         ) { [config, data, own, skipLost] in
             var again = try ServedMember(file: config, id: member.id, directory: data, joins: false)
             try again.apply(own, directory: data)
-            again.prepare(skipsLost: skipLost)
+            again.prepare(skipsLost: skipLost, profile: member.configuration.profile)
             return again.configuration
         }
         return (served, plan, access)
@@ -247,19 +255,6 @@ struct Serve: ParsableCommand {
         guard let server = try ReplicaAdmin.start(site, at: address, mustListen: !quiet) else { return nil }
         logger = listening
         return (site, server)
-    }
-
-    private func chosenPlacement(_ configuration: inout Configuration) throws -> Placement? {
-        guard let placement else { return nil }
-        let processors = Placement.processors
-        let wanted = try Profile.find(placement).placement
-        configuration.busyPollMicroseconds = configuration.busyPollMicroseconds ?? wanted.busyPollMicroseconds
-        let chosen = try Placement(wanted, processors: processors, node: { Int(trm_cpu_node(Int32($0))) })
-        if let execution = wanted.execution.flatMap({ Configuration.Execution(rawValue: $0.rawValue) }) {
-            configuration.execution = execution
-        }
-        Announcer.warn(chosen.warning(processors: processors, quota: ContainerLimits.here.processors))
-        return chosen
     }
 
     /// What an operator should know before trusting it.

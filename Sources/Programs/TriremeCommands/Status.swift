@@ -122,14 +122,14 @@ struct Status: ParsableCommand {
         return pages.enumerated().flatMap { place, page in
             let notes = place == first ? page.storeLines + page.accessLines : page.storeWarnings + page.accessWarnings
             return (page.report.map { ReportText.briefLines(page.subject, $0, hasTable: place == first) } ?? [])
-                + notes.map { "  " + $0 }
+                + (page.machineLines.dropFirst(place == first ? 0 : 1) + notes).map { "  " + $0 }
         }
     }
     static func reportLines(_ pages: [StatusPage]) -> [String] {
         pages.flatMap { page in
             guard let report = page.report else { return [String]() }
             return ReportText.lines(page.subject, report) + (executionLine(page).map { ["  " + $0] } ?? [])
-                + (page.storeLines + page.accessLines).map { "  " + $0 }
+                + (page.machineLines + page.storeLines + page.accessLines).map { "  " + $0 }
         }
     }
     /// `nil` where the program that wrote the page does not say, or has ended.

@@ -42,12 +42,23 @@ package enum Catalogue {
             "net.core.busy_poll",
             why: "the sockets of RESP clients, which epoll watches, do the same"),
         Setting(
+            "card.napi_defer_hard_irqs", .files("sys/class/net/*/napi_defer_hard_irqs", beside: "device"),
+            why: "with 0 the card interrupts after each poll, and takes the datagrams away from the reactor"),
+        Setting(
+            "card.gro_flush_timeout", .files("sys/class/net/*/gro_flush_timeout", beside: "device"),
+            why: "the card's interrupts stay off for so many ns after a poll"),
+        Setting(
             "haltpoll", .files("sys/module/haltpoll/parameters/guest_halt_poll_ns"),
             why: "a guest's idle CPU polls so many ns before it halts, for an exit to the host is slow"),
         Setting(
             "rps", .files("sys/class/net/*/queues/rx-*/rps_cpus"),
             why: "a card with one queue gives all packets to one CPU; see \(TuningFiles.folder)/irq.md"),
     ]
+
+    /// No profile has it, since its values come from the machine's plan.
+    package static let interrupts: Setting = Setting(
+        "interrupts", .files("proc/irq/*/smp_affinity_list"),
+        why: "a reactor that takes the card's interrupts waits for them in the middle of a batch")
 
     package static func named(_ name: String) -> Setting? { settings.first { $0.name == name } }
     /// For messages.

@@ -29,7 +29,10 @@ package struct Finding: Sendable {
     /// What should be, on a line of its own with the others of its table.
     package var cells: [String] {
         let mark = isAbsent ? "none" : isMet ? "ok" : "CHANGE"
-        let why = isAbsent ? "this machine or kernel has no such setting, so nothing is lost" : setting.why
+        let why =
+            isAbsent && setting.isOfDevices
+            ? "no disk or card that Trireme is known to use has it"
+            : isAbsent ? "this machine or kernel has no such setting, so nothing is lost" : setting.why
         return [mark, setting.name, foundText, "\(wanted)", why]
     }
 }

@@ -9,7 +9,9 @@ package struct HostSettings: Sendable {
         package var value: String
     }
 
-    private let root: String
+    let root: String
+    /// The disks and cards that count, by the kernel's names; `nil`: all.
+    package var devices: Set<String>?
 
     package init(root: String = "/") {
         self.root = root.hasSuffix("/") ? String(root.dropLast()) : root
@@ -18,6 +20,9 @@ package struct HostSettings: Sendable {
     /// All values of a setting, ascending by path; none where this machine does not have it.
     package func values(of setting: Setting) -> [Value] {
         paths(of: setting).compactMap { path in
+            if setting.isOfDevices, devices?.isDisjoint(with: path.split(separator: "/").map(String.init)) == true {
+                return nil
+            }
             guard let text = read(path), let value = Self.value(in: text, of: setting) else { return nil }
             return Value(path: path, value: value)
         }
@@ -45,6 +50,7 @@ package struct HostSettings: Sendable {
             switch error {
             case EPERM, EACCES, EROFS:
                 "; a container may not change it, so set it on the machine that runs the container"
+            case EIO: "; the kernel manages this value itself"
             case EINVAL: "; the kernel does not know this value"
             default: ""
             }

@@ -1,5 +1,5 @@
 // Profiles as JSON files: those of Tuning/profiles, and an operator's own.
-import FoundationEssentials
+import TriremeConfiguration
 
 extension Profile {
     /// The profile of that name, or the one in that file. A text with a slash or with `.json` at its end is a file.
@@ -16,147 +16,109 @@ extension Profile {
     /// Reads a file.
     /// - Throws: one sentence that begins with the file's path.
     package static func load(_ path: String) throws(TuningError) -> Profile {
-        let data: Data
+        let (limit, remedy) = (1 << 20, "give the path of a profile, or one of \(Profiles.names)")
+        guard let bytes = try? SmallFile(path: path).read(limit: limit) else {
+            throw TuningError("\(path) cannot be read: \(remedy)")
+        }
+        guard bytes.count <= limit else { throw TuningError("\(path) has more than 1 MiB: \(remedy)") }
         do {
-            data = try Data(contentsOf: URL(filePath: path))
+            return try Profile(ProfileObject(SettingsTree(file: bytes), file: bytes, prefix: ""))
         } catch {
-            throw TuningError("\(path) cannot be read: give the path of a profile, or one of \(Profiles.names)")
-        }
-        do {
-            return try JSONDecoder().decode(Document.self, from: data).profile()
-        } catch let error as TuningError {
-            throw TuningError("\(path): \(error.description)")
-        } catch DecodingError.keyNotFound(let key, let context) {
-            throw TuningError(
-                "\(path): \((context.codingPath + [key]).text) is missing; see \(TuningFiles.folder)/profiles for whole ones"
-            )
-        } catch DecodingError.typeMismatch(let type, let context) {
-            throw TuningError("\(path): \(context.codingPath.text) has the wrong kind of value; a \(type) is needed")
-        } catch {
-            throw TuningError("\(path): this is not JSON; one object as in \(TuningFiles.folder)/profiles is needed")
-        }
-    }
-}
-
-extension [any CodingKey] {
-    fileprivate var text: String { isEmpty ? "the file" : map(\.stringValue).joined(separator: ".") }
-}
-
-/// The file as it is written.
-private struct Document: Decodable {
-    var name: String
-    var purpose: String
-    var tuned: String?
-    var placement: Placement
-    var settings: [String: String]
-
-    struct Placement: Decodable {
-        var cpu: Processor
-        var memory: String
-        var idle: String
-        var spinMicroseconds: Int?
-        var busyPollMicroseconds: Int?
-        var execution: String?
-
-        enum CodingKeys: String, CodingKey, CaseIterable {
-            case cpu, memory, idle, spinMicroseconds, busyPollMicroseconds, execution
-        }
-        init(from decoder: any Decoder) throws {
-            try AnyKey.refuseOthers(than: CodingKeys.allCases.map(\.rawValue), in: decoder)
-            let values = try decoder.container(keyedBy: CodingKeys.self)
-            cpu = try values.decode(Processor.self, forKey: .cpu)
-            memory = try values.decode(String.self, forKey: .memory)
-            idle = try values.decode(String.self, forKey: .idle)
-            spinMicroseconds = try values.decodeIfPresent(Int.self, forKey: .spinMicroseconds)
-            busyPollMicroseconds = try values.decodeIfPresent(Int.self, forKey: .busyPollMicroseconds)
-            execution = try values.decodeIfPresent(String.self, forKey: .execution)
+            throw TuningError("\(path): \(error)")
         }
     }
 
-    /// A word or a number.
-    struct Processor: Decodable {
-        var text: String
-        init(from decoder: any Decoder) throws {
-            let value = try decoder.singleValueContainer()
-            text = try (try? value.decode(Int.self)).map(String.init) ?? value.decode(String.self)
-        }
-    }
-
-    enum CodingKeys: String, CodingKey, CaseIterable { case name, purpose, tuned, placement, settings }
-    init(from decoder: any Decoder) throws {
-        try AnyKey.refuseOthers(than: CodingKeys.allCases.map(\.rawValue), in: decoder)
-        let values = try decoder.container(keyedBy: CodingKeys.self)
-        name = try values.decode(String.self, forKey: .name)
-        purpose = try values.decode(String.self, forKey: .purpose)
-        tuned = try values.decodeIfPresent(String.self, forKey: .tuned)
-        placement = try values.decode(Placement.self, forKey: .placement)
-        settings = try values.decode([String: String].self, forKey: .settings)
-    }
-
-    func profile() throws(TuningError) -> Profile {
+    private init(_ top: ProfileObject) throws(TuningError) {
+        try top.allowOnly(["name", "purpose", "tuned", "placement", "settings"])
+        let settings = try top.object("settings")
+        try settings.allowOnly(Catalogue.settings.map(\.name))
         var wanted: [String: Wanted] = [:]
-        for (name, text) in settings {
-            guard Catalogue.named(name) != nil else {
-                throw TuningError("the setting \"\(name)\" is not known; there are \(Catalogue.names)")
+        for name in settings.names {
+            wanted[name] = try settings.value(name, "\">= NUMBER\", or values with | between them, are needed") {
+                Wanted($0)
             }
-            guard let condition = Wanted(text) else {
-                throw TuningError(
-                    "settings.\(name) is \"\(text)\"; \">= NUMBER\", or values with | between them, are needed")
-            }
-            wanted[name] = condition
         }
-        return Profile(name: name, purpose: purpose, tuned: tuned, placement: try place(), settings: wanted)
+        self.init(
+            name: try top.text("name"), purpose: try top.text("purpose"),
+            tuned: top.has("tuned") ? try top.text("tuned") : nil,
+            placement: try Self.placement(top.object("placement")), settings: wanted)
     }
 
-    private func place() throws(TuningError) -> Profile.Placement {
-        let processor: Profile.Placement.Processor
-        switch placement.cpu.text {
-        case "any": processor = .any
-        case "own": processor = .own
-        default:
-            guard let number = Int(placement.cpu.text), number >= 0 else {
-                throw TuningError(
-                    "placement.cpu is \"\(placement.cpu.text)\"; any, own or a CPU's number is needed")
-            }
-            processor = .number(number)
+    private static func placement(_ file: ProfileObject) throws(TuningError) -> Placement {
+        try file.allowOnly(["cpu", "memory", "idle", "spinMicroseconds", "busyPollMicroseconds", "execution"])
+        let cpu: Placement.Processor = try file.value("cpu", "any, own or a CPU's number is needed") { text in
+            ["any": .any, "own": .own][text] ?? UInt32(text).map { .number(Int($0)) }
         }
-        guard ["any", "own"].contains(placement.memory) else {
-            throw TuningError("placement.memory is \"\(placement.memory)\"; any or own is needed")
+        var placement = Placement(
+            cpu, isOnNode: try file.value("memory", "any or own is needed") { ["any": false, "own": true][$0] },
+            idle: try file.value("idle", "block, adaptive or spin is needed", Placement.Idle.init),
+            spinMicroseconds: try file.number("spinMicroseconds", in: 1...1_000_000) ?? 50,
+            busyPollMicroseconds: try file.number("busyPollMicroseconds", in: 0...10_000))
+        if file.has("execution") {
+            let execution: Configuration.Execution = try file.value(
+                "execution", "automatic, fused, split or partitions is needed"
+            ) { .init(rawValue: $0) }
+            placement.execution = execution
         }
-        guard let idle = Profile.Placement.Idle(rawValue: placement.idle) else {
-            throw TuningError("placement.idle is \"\(placement.idle)\"; block, adaptive or spin is needed")
-        }
-        let spin = placement.spinMicroseconds ?? 50
-        guard (1...1_000_000).contains(spin) else {
-            throw TuningError("placement.spinMicroseconds is \(spin); 1 to 1000000 are possible")
-        }
-        if let poll = placement.busyPollMicroseconds, !(0...10_000).contains(poll) {
-            throw TuningError("placement.busyPollMicroseconds is \(poll); 0 to 10000 are possible")
-        }
-        var place = Profile.Placement(
-            processor, isOnNode: placement.memory == "own", idle: idle, spinMicroseconds: spin,
-            busyPollMicroseconds: placement.busyPollMicroseconds)
-        if let execution = placement.execution {
-            place.execution = Profile.Placement.Execution(rawValue: execution)
-            guard place.execution != nil else {
-                throw TuningError(
-                    "placement.execution is \"\(execution)\"; automatic, fused, split or partitions is needed")
-            }
-        }
-        return place
+        return placement
     }
 }
 
-private struct AnyKey: CodingKey {
-    var stringValue: String
-    var intValue: Int? { nil }
-    init(stringValue: String) { self.stringValue = stringValue }
-    init?(intValue: Int) { nil }
+/// One object of a profile's file. Its refusals name the line.
+private struct ProfileObject {
+    private let values: [String: SettingsTree]
+    private let file: [UInt8]
+    private let prefix: String
 
-    static func refuseOthers(than known: [String], in decoder: any Decoder) throws {
-        let keys = try decoder.container(keyedBy: AnyKey.self).allKeys.map(\.stringValue)
-        if let other = keys.sorted().first(where: { !known.contains($0) }) {
-            throw TuningError("\"\(other)\" is not known; there are \(known.joined(separator: ", "))")
+    init(_ tree: SettingsTree, file: [UInt8], prefix: String) throws(TuningError) {
+        guard case .object(let values) = tree else {
+            throw TuningError("the file holds no JSON object; one as in \(TuningFiles.folder)/profiles is needed")
         }
+        self.values = values.filter { if case .none = $0.value { false } else { true } }
+        (self.file, self.prefix) = (file, prefix)
+    }
+
+    var names: [String] { values.keys.sorted() }
+    func has(_ name: String) -> Bool { values[name] != nil }
+
+    func allowOnly(_ known: [String]) throws(TuningError) {
+        guard let other = names.first(where: { !known.contains($0) }) else { return }
+        throw refusal(at: other, "\"\(other)\" is not known; there are \(known.joined(separator: ", "))")
+    }
+
+    func object(_ name: String) throws(TuningError) -> ProfileObject {
+        guard let tree = values[name], case .object = tree else { throw misfit(name, "an object is needed") }
+        return try ProfileObject(tree, file: file, prefix: name + ".")
+    }
+
+    func text(_ name: String) throws(TuningError) -> String {
+        guard case .string(let text) = values[name] else { throw misfit(name, "a string is needed") }
+        return text
+    }
+
+    func number(_ name: String, in range: ClosedRange<Int>) throws(TuningError) -> Int? {
+        guard has(name) else { return nil }
+        guard case .int(let number) = values[name] else { throw misfit(name, "a whole number is needed") }
+        guard range.contains(number) else {
+            throw refusal(
+                at: name, "\(prefix)\(name) is \(number); \(range.lowerBound) to \(range.upperBound) are possible")
+        }
+        return number
+    }
+
+    /// A number counts as its text.
+    func value<Value>(_ name: String, _ needed: String, _ read: (String) -> Value?) throws(TuningError) -> Value {
+        let found = if case .int(let number) = values[name] { "\(number)" } else { try text(name) }
+        guard let value = read(found) else { throw refusal(at: name, "\(prefix)\(name) is \"\(found)\"; \(needed)") }
+        return value
+    }
+
+    private func misfit(_ name: String, _ needed: String) -> TuningError {
+        has(name)
+            ? refusal(at: name, "\(prefix)\(name) has the wrong kind of value; \(needed)")
+            : TuningError("\(prefix)\(name) is missing; see \(TuningFiles.folder)/profiles for whole ones")
+    }
+    private func refusal(at name: String, _ sentence: String) -> TuningError {
+        TuningError((SettingsTree.line(ofName: name, inFile: file).map { "line \($0): " } ?? "") + sentence)
     }
 }

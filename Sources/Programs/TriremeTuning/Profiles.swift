@@ -48,6 +48,7 @@ package enum Profiles {
             [
                 "net.core.busy_read": .atLeast(50), "net.core.busy_poll": .atLeast(50),
                 "haltpoll": .atLeast(200_000),
+                "card.napi_defer_hard_irqs": .atLeast(2), "card.gro_flush_timeout": .atLeast(20_000),
             ], uniquingKeysWith: { _, new in new }))
 
     private static let numa = Profile(

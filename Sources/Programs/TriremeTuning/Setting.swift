@@ -33,6 +33,9 @@ package struct Setting: Sendable, Equatable {
         }
     }
 
+    /// Whether each disk or each card has its own value.
+    package var isOfDevices: Bool { pattern.hasPrefix("sys/block/") || pattern.hasPrefix("sys/class/net/") }
+
     /// Whether it can be set for processes that already run, or are yet to start, from outside.
     package var isSettable: Bool {
         if case .limit = place { false } else { true }

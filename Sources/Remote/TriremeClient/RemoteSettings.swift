@@ -46,6 +46,8 @@ public struct RemoteSettings: Sendable {
 
     /// For a host's link to one shard: the present addresses of its members, or why there are none.
     package var directions: (@Sendable () -> Result<[String], TriremeError>)?
+    /// For a host's link: turns an address that a member tells its clients into the one in the members' network.
+    package var addressForHosts: (@Sendable (String) -> String)?
     /// For a host's link: asked for each connection. Its session takes the place of ``tls`` and of the user.
     package var keyedTLS: (@Sendable () -> TLSSession?)?
 
@@ -70,7 +72,7 @@ public struct RemoteSettings: Sendable {
     }
 
     /// Checks all settings, and returns the addresses.
-    func checkedAddresses() throws(TriremeError) -> [Endpoint] {
+    package func checkedAddresses() throws(TriremeError) -> [Endpoint] {
         func require(_ holds: Bool, _ sentence: @autoclosure () -> String) throws(TriremeError) {
             guard holds else { throw TriremeError(.invalidArgument, sentence()) }
         }
@@ -95,7 +97,7 @@ public struct RemoteSettings: Sendable {
     }
 
     /// Reads the files, and returns what gives a connection its TLS.
-    func tlsSessions() throws(TriremeError) -> (Endpoint) -> TLSSession? {
+    package func tlsSessions() throws(TriremeError) -> (Endpoint) -> TLSSession? {
         guard let tls else { return { _ in nil } }
         #if Encryption
             let context = try RenewedTLS(

@@ -14,13 +14,14 @@ public final class ClientListener: Sendable {
     package convenience init(
         _ replica: Replica, on place: String, advertising: String?, limits: ListenerLimits = ListenerLimits()
     ) throws(TriremeError) {
-        try self.init(replica, on: place, advertising: advertising, nil, nil, limits)
+        try self.init(replica, on: [place], advertising: advertising, nil, nil, limits)
         for warning in gate.warnings { replica.host.warn("clients: \(warning)") }
     }
 
     /// The shards of a host share a gate and a directory.
     init(
-        _ replica: Replica, on place: String, advertising: String?, _ sharedGate: Gate?, _ directory: ShardDirectory?,
+        _ replica: Replica, on places: [String], advertising: String?, _ sharedGate: Gate?,
+        _ directory: ShardDirectory?,
         _ limits: ListenerLimits
     ) throws(TriremeError) {
         guard !replica.host.isWitness else {
@@ -32,24 +33,25 @@ public final class ClientListener: Sendable {
             throw TriremeError(.stopped, "listen: the replica has ended: start it again first")
         }
         let advertised = try advertising.map { (text) throws(TriremeError) in try Endpoint(text, name: "advertising") }
-        guard advertised?.host != "0.0.0.0" else {
+        guard advertised.flatMap({ IPAddress($0.host) })?.isAny != true else {
             throw TriremeError(
-                .invalidArgument, "advertising has the host 0.0.0.0: name the address at which clients reach this host")
+                .invalidArgument,
+                "advertising has the host \(advertised?.host ?? ""): name the address at which clients reach this host")
         }
         if let sharedGate { gate = sharedGate } else { gate = try Gate(replica.configuration) }
         mailbox = try Mailbox()
-        let socket = try ListeningSocket(place)
+        let sockets = try places.map(ListeningSocket.init)
+        let socket = sockets[0]
         port = Int(socket.port)
         address =
             advertised?.description
-            ?? "\(socket.address == 0 ? Self.ownHost(of: replica) : IPv4.description(socket.address)):\(port)"
+            ?? IPAddress.join(socket.address.isAny ? Self.ownHost(of: replica) : "\(socket.address)", port)
         let signpost = Signpost(served: try ServedReplica(replica, address: address, mailbox), directory: directory)
         // Clients must not learn of a port that refuses them.
         // On the caller's thread, so that of a replica's two listeners the later one is announced.
         if gate.hosts?.isForHostsOnly != true { signpost.served?.bulletin.begin() }
-        try ListenerLoop(signpost, socket, gate, mailbox, limits, warn: replica.host.warn).start()
-        if advertised == nil, socket.address >> 24 == 127, !replica.configuration.members.allSatisfy(Self.isOnThisHost)
-        {
+        try ListenerLoop(signpost, sockets, gate, mailbox, limits, warn: replica.host.warn).start()
+        if advertised == nil, socket.address.isLoopback, !replica.configuration.members.allSatisfy(Self.isOnThisHost) {
             replica.host.warn(
                 "clients: this member tells them the address \(address), which only its own host reaches: listen at 0.0.0.0, or advertise another one"
             )
@@ -63,7 +65,8 @@ public final class ClientListener: Sendable {
     /// The name in the configuration is the one that a certificate has.
     private static func ownHost(of replica: Replica) -> String {
         let report = replica.host.board.report
-        return replica.configuration.member(report.me)?.address ?? IPv4.description(report.members[report.me].address)
+        return replica.configuration.member(report.me)?.advertisedAddresses[0]
+            ?? IPv4.description(report.members[report.me].address)
     }
 
     /// Reads the files that `usersFile` and `tls` name again. A user that was removed or changed loses its connections.
@@ -86,9 +89,9 @@ extension Replica {
     /// It takes four of the replica's 64 clients.
     ///
     /// - Parameters:
-    ///   - address: an IPv4 address and a port. 0.0.0.0 stands for all addresses of the host, and port 0 for any free one.
+    ///   - address: an address and a port, with IPv6 in brackets. 0.0.0.0 and [::] stand for all addresses of their kind, and port 0 for any free one.
     ///   - advertising: HOST:PORT at which clients reach it, if that is another one, as behind NAT. For 0.0.0.0 the default is this
-    ///     member's address in the configuration.
+    ///     member's first `clientAddresses` in the configuration, or else its `address`.
     /// - Throws: `network` when the port cannot be had, `invalidConfiguration` for a file, `invalidArgument`, `overloaded`, `stopped`.
     @discardableResult public func listen(on address: String, advertising: String? = nil) throws(TriremeError)
         -> ClientListener

@@ -19,7 +19,7 @@ final class Connection {
     private static let doubtDelayMaximum: UInt64 = 4_000_000_000
 
     let id: UInt64
-    let peer: HostPort
+    let peer: Peer
     let stream: SocketStream
     /// How many times the hosts had lost a secret before its handshake.
     let removedSecrets: Int
@@ -71,7 +71,7 @@ final class Connection {
     /// When its socket last took a part of a larger output.
     var drainedAt: UInt64 = 0
 
-    init(id: UInt64, descriptor: Int32, peer: HostPort, gate: Gate, limits: ListenerLimits) {
+    init(id: UInt64, descriptor: Int32, peer: Peer, gate: Gate, limits: ListenerLimits) {
         (self.id, self.peer, self.limits) = (id, peer, limits)
         window = ReplyWindow(first: 16, counts: 1...CommandID.window, expectedBytes: limits.expectedBytes)
         stream = SocketStream(descriptor: descriptor, tls: gate.makeTLS(), keyedTLS: gate.hosts?.keyedTLS)

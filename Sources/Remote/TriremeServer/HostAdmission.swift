@@ -24,7 +24,7 @@ package struct HostAdmission: Sendable {
         if connection.stream.isKeyed {
             return .admitted(Caller { [first = connection.removedSecrets] in removedSecrets() == first })
         }
-        return isForHostsOnly && !admitsUnkeyed(connection.peer.address) ? .onlyHosts : nil
+        return isForHostsOnly && connection.peer.address.v4.map(admitsUnkeyed) != true ? .onlyHosts : nil
     }
 }
 

@@ -29,7 +29,8 @@ package final class HostListeners: Sendable {
         if let own = file.member(host), let port = own.clientPort {
             let made = try Mailbox()
             try ListenerLoop(
-                Signpost(served: nil, directory: directory), ListeningSocket(Self.place(own.address, port)), gate, made,
+                Signpost(served: nil, directory: directory), Self.places(own, port).map(ListeningSocket.init), gate,
+                made,
                 ListenerLimits(), warn: warn
             ).start()
             mailbox = made
@@ -53,13 +54,15 @@ package final class HostListeners: Sendable {
     package func serve(shard: Int, _ replica: Replica) throws(TriremeError) {
         listeners.withLock { $0.removeValue(forKey: shard) }?.stop()
         guard !replica.host.isWitness else { return }
-        guard let own = replica.configuration.member(replica.host.board.report.me) else {
+        guard var own = replica.configuration.member(replica.host.board.report.me) else {
             throw TriremeError(.invalidArgument, "the replica is not one of shard \(shard)")
         }
         let port = file.withLock { $0 }.linkPort(of: own, in: replica.configuration)
+        if mailbox == nil { own.clientAddresses = [] }
         do {
             let listener = try ClientListener(
-                replica, on: Self.place(own.address, port), advertising: "\(own.address):\(port)", gate, directory,
+                replica, on: Self.places(own, port), advertising: IPAddress.join(own.advertisedAddresses[0], port),
+                gate, directory,
                 ListenerLimits())
             if mailbox != nil { directory.add(replica, shard: shard, at: listener.address) }
             listeners.withLock { $0[shard] = listener }
@@ -85,8 +88,10 @@ package final class HostListeners: Sendable {
         for listener in listeners.withLock({ exchange(&$0, with: [:]) }).values { listener.stop() }
     }
 
-    /// A name may stand for any address of the host.
-    private static func place(_ address: String, _ port: UInt16) -> String {
-        "\(IPv4.parse(address) == nil ? "0.0.0.0" : address):\(port)"
+    /// Other hosts come to the member's own address. A name may stand for any address of the host.
+    private static func places(_ own: Configuration.Member, _ port: UInt16) throws(TriremeError) -> [String] {
+        try own.listeningAddresses(and: [IPv4.parse(own.address) == nil ? "0.0.0.0" : own.address]).map {
+            IPAddress.join("\($0)", port)
+        }
     }
 }

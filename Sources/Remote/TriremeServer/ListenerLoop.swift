@@ -17,7 +17,7 @@ final class ListenerLoop: @unchecked Sendable {
     private let mailbox: Mailbox
     private let limits: ListenerLimits
     private let epoll: Int32
-    private var socket: ListeningSocket?
+    private var sockets: [ListeningSocket]
     /// `nil` after the end, which lets the replica go.
     private var signpost: Signpost?
     private var reception: Reception
@@ -37,13 +37,13 @@ final class ListenerLoop: @unchecked Sendable {
     private var isStopped: Bool = false
 
     init(
-        _ signpost: Signpost, _ socket: ListeningSocket, _ gate: Gate, _ mailbox: Mailbox, _ limits: ListenerLimits,
+        _ signpost: Signpost, _ sockets: [ListeningSocket], _ gate: Gate, _ mailbox: Mailbox, _ limits: ListenerLimits,
         warn: @escaping @Sendable (String) -> Void
     ) throws(TriremeError) {
-        (self.signpost, self.socket, self.mailbox, self.limits) = (signpost, socket, mailbox, limits)
+        (self.signpost, self.sockets, self.mailbox, self.limits) = (signpost, sockets, mailbox, limits)
         reception = Reception(gate, mailbox, limits, warn: warn)
         epoll = try checked(epoll_create1(Int32(EPOLL_CLOEXEC)))
-        watch(EPOLL_CTL_ADD, socket.descriptor, id: Self.socketID, EPOLLIN.rawValue)
+        for socket in sockets { watch(EPOLL_CTL_ADD, socket.descriptor, id: Self.socketID, EPOLLIN.rawValue) }
         watch(EPOLL_CTL_ADD, mailbox.bell.descriptor, id: Self.bellID, EPOLLIN.rawValue)
     }
     deinit { Glibc.close(epoll) }
@@ -71,7 +71,7 @@ final class ListenerLoop: @unchecked Sendable {
             }
             serveTouched()
         }
-        socket = nil
+        sockets = []
         for connection in connections.values {
             connection.dismiss(TriremeError(.unavailable, "it has stopped serving clients"))
             try? connection.stream.flush()
@@ -105,7 +105,7 @@ final class ListenerLoop: @unchecked Sendable {
 
     private func handle(_ event: epoll_event) {
         switch event.data.u64 {
-        case Self.socketID: accept()
+        case Self.socketID: for socket in sockets { accept(at: socket) }
         case Self.bellID:
             _ = mailbox.bell.answer()
             takeNews()
@@ -133,10 +133,10 @@ final class ListenerLoop: @unchecked Sendable {
         for job in mailbox.take() { job(self) }
     }
 
-    private func accept() {
+    private func accept(at socket: ListeningSocket) {
         do {
             for _ in 0..<64 {
-                guard let (descriptor, peer) = try socket?.accept() else { return }
+                guard let (descriptor, peer) = try socket.accept() else { return }
                 let (connection, loser) = reception.open(descriptor, id: nextID, peer: peer)
                 (connections[nextID], nextID, connection.events) = (connection, nextID + 1, EPOLLIN.rawValue)
                 watch(EPOLL_CTL_ADD, descriptor, id: connection.id, connection.events)
@@ -148,8 +148,10 @@ final class ListenerLoop: @unchecked Sendable {
         }
     }
     private func accept(_ accepts: Bool) {
-        guard let socket, exchange(&isAccepting, with: accepts) != accepts else { return }
-        watch(EPOLL_CTL_MOD, socket.descriptor, id: Self.socketID, accepts ? EPOLLIN.rawValue : 0)
+        guard exchange(&isAccepting, with: accepts) != accepts else { return }
+        for socket in sockets {
+            watch(EPOLL_CTL_MOD, socket.descriptor, id: Self.socketID, accepts ? EPOLLIN.rawValue : 0)
+        }
     }
 
     private func tick(_ now: UInt64) {

@@ -16,15 +16,15 @@ struct Reception {
     }
 
     func note(_ kind: RefusalLog.Kind, of connection: Connection, detail: String? = nil) {
-        refusals.note(kind, from: "\(connection.peer)", detail: detail)
+        refusals.note(kind, from: IPAddress.join("\(connection.peer.address)", connection.peer.port), detail: detail)
     }
 
     func noteNoDescriptor() { refusals.note(.noDescriptor, from: nil) }
 
     /// Returns the new connection, and the one that has to give way.
-    mutating func open(_ descriptor: Int32, id: UInt64, peer: HostPort) -> (Connection, loser: Connection?) {
+    mutating func open(_ descriptor: Int32, id: UInt64, peer: Peer) -> (Connection, loser: Connection?) {
         let connection = Connection(id: id, descriptor: descriptor, peer: peer, gate: gate, limits: limits)
-        let loser = strangers.add(connection, id: ObjectIdentifier(connection), from: peer.host)
+        let loser = strangers.add(connection, id: ObjectIdentifier(connection), from: "\(peer.address)")
         if let loser { note(.crowded, of: loser) }
         return (connection, loser)
     }

@@ -124,10 +124,7 @@ trm_tls *trm_tls_new(trm_tls_context *context, const char *server) {
     }
     SSL_set_connect_state(tls->connection);
     SSL_set_verify(tls->connection, SSL_VERIFY_PEER, NULL);
-    struct in_addr address;
-    if (inet_pton(AF_INET, server, &address) == 1) {
-        must(X509_VERIFY_PARAM_set1_ip(SSL_get0_param(tls->connection), (const uint8_t *)&address, sizeof address));
-    } else {
+    if (!X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(tls->connection), server)) {
         must(SSL_set1_host(tls->connection, server) && SSL_set_tlsext_host_name(tls->connection, server));
     }
     return tls;

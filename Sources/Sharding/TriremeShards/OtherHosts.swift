@@ -51,6 +51,14 @@ struct OtherHosts: Sendable {
             guard network.version > 0 || !isClient, !network.hearsKeyless else { return nil }
             return network.cipher.session(isServer: false)
         }
+        settings.addressForHosts = { [present] told in
+            let file = present()
+            guard file.members.contains(where: { !$0.clientAddresses.isEmpty }),
+                let member = try? file.ofShard(shard.id).members.first(where: { $0.shardAddress?.lowercased() == told }
+                ), let port = member.shardPort
+            else { return told }
+            return "\(member.address):\(port)"
+        }
         (settings.directions, entry.addresses) = (directions, try directions().get())
         return settings.ofShard(entry)
     }

@@ -40,6 +40,15 @@ import TriremeServer
         #expect(events == Array(1...20_000))
     }
 
+    @Test func aClientComesOverIPv6() async throws {
+        let cluster = try await TestCluster(members: 1, durability: .memory).listen()
+        let listener = try #require(cluster.replicas[0]).listen(on: "[0::1]:0")
+        #expect(listener.address == "[::1]:\(listener.port)")
+        let client = try RemoteClient(RemoteSettings(addresses: [listener.address]))
+        try await onThread { try client.connect(timeout: .seconds(200)) }
+        withExtendedLifetime(cluster) {}
+    }
+
     @Test func aClientFollowsAClusterThatLeavesItsFirstMemberBehind() async throws {
         let cluster = try await TestCluster(members: 1, durability: .memory).listen()
         let founder = cluster.replicas[0]!
@@ -92,7 +101,9 @@ import TriremeServer
         // It accepts connections in the kernel, and says nothing.
         let (silent, port) = (try makeSocket(), TestPorts.alone(0))
         defer { close(silent) }
-        #expect(withSocketAddress(0x7F00_0001, port) { bind(silent, $0, $1) } == 0 && listen(silent, 8) == 0)
+        #expect(
+            IPAddress(v4: 0x7F00_0001).withSocketAddress(port: port) { bind(silent, $0, $1) } == 0
+                && listen(silent, 8) == 0)
         var settings = cluster.settings
         (settings.addresses, settings.silenceTimeout) = (["localhost:\(port)"] + settings.addresses, .milliseconds(250))
         #expect(tally(try await RemoteCluster(settings).submit([])) == 1)

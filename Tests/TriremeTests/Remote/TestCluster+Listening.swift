@@ -73,7 +73,7 @@ final class BareConnection: @unchecked Sendable {
     /// - Parameter version: `nil` for no greeting.
     init(port: Int, version: UInt8?) throws {
         stream = SocketStream(descriptor: try makeSocket(), tls: nil)
-        _ = withSocketAddress(0x7F00_0001, UInt16(port)) { connect(stream.descriptor, $0, $1) }
+        _ = IPAddress(v4: 0x7F00_0001).withSocketAddress(port: UInt16(port)) { connect(stream.descriptor, $0, $1) }
         guard let version else { return }
         ClientProtocol.greet(stream.output, version: version)
         ClientMessage.hello(user: [], secret: [], statusMilliseconds: 0).write(to: stream.output)

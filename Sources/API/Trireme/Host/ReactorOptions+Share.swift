@@ -1,6 +1,7 @@
-// What changes for a replica that is one of several shards in its process.
 import CTrireme
 import TriremeCore
+// What changes for a replica that is one of several shards in its process.
+import TriremePlacement
 import TriremeRuntime
 
 extension HostShare {

@@ -15,7 +15,7 @@ struct ReplicaKeys: Sendable {
         guard configuration.encryptionInUse != .off, let path = configuration.keyFile else {
             if configuration.encryption == nil, configuration.members.count > 1 {
                 logger.warning(
-                    "encryption: datagrams are neither encrypted nor authenticated, so whoever reaches \(configuration.interface) can read and forge commands. Name a key file from trireme keygen in keyFile, or set encryption to \"off\""
+                    "encryption: datagrams are neither encrypted nor authenticated, so whoever reaches \(configuration.interface.isEmpty ? "the members' network" : configuration.interface) can read and forge commands. Name a key file from trireme keygen in keyFile, or set encryption to \"off\""
                 )
             }
             return nil

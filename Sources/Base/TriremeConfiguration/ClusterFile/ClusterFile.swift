@@ -143,6 +143,7 @@ package enum ClusterFile {
             list[place].logDevice = member.string("logDevice")
             list[place].clientPort = try member.port("clientPort")
             list[place].disks = member.strings("disks")
+            list[place].clientAddresses = member.strings("clientAddresses")
             list[place].pollsLogDevice = member.bool("pollLogDevice") ?? false
         }
         var read = Configuration(clusterID: clusterID, members: list, interface: file.string("interface") ?? "")

@@ -23,8 +23,9 @@ package enum ClusterFileText {
             if let port = member.clientPort {
                 parts.append(JSON.Member(name: "clientPort", value: .integer(Int(port))))
             }
-            if !member.disks.isEmpty {
-                parts.append(JSON.Member(name: "disks", value: .array(member.disks.map(JSON.string))))
+            for (name, list) in [("disks", member.disks), ("clientAddresses", member.clientAddresses)]
+            where !list.isEmpty {
+                parts.append(JSON.Member(name: name, value: .array(list.map(JSON.string))))
             }
             members.append(.object(parts))
         }
@@ -49,6 +50,7 @@ package enum ClusterFileText {
             .init(name: "refuseAfterMilliseconds", value: .integer(configuration.refuseAfterMilliseconds)),
             .init(name: "catchUpPercent", value: .integer(configuration.catchUpPercent)),
         ]
+        if configuration.interface.isEmpty { all.removeAll { $0.name == "interface" } }
         if configuration.way != .multicast {
             all.append(.init(name: "dissemination", value: .string(configuration.way.rawValue)))
         }

@@ -9,6 +9,8 @@ struct SettingsParser {
     let bytes: [UInt8]
     private(set) var offset = 0
     private var depth = 0
+    /// See ``line(ofName:in:)``.
+    private var sought: (name: String, offset: Int?)?
     /// It reads a value of a service, and no settings.
     let keepsLiterals: Bool
 
@@ -26,6 +28,15 @@ struct SettingsParser {
         try parser.skipBlanks()
         guard parser.current == nil else { throw parser.slip(.end) }
         return tree
+    }
+
+    /// Where a name first stands in an object.
+    static func line(ofName name: String, in bytes: [UInt8]) -> Int? {
+        var parser = SettingsParser(bytes, keepsLiterals: false)
+        parser.sought = (name, nil)
+        try? parser.skipBlanks()
+        _ = try? parser.value()
+        return parser.sought?.offset.map { parser.position($0).line }
     }
 
     var current: UInt8? { offset < bytes.count ? bytes[offset] : nil }
@@ -126,6 +137,7 @@ struct SettingsParser {
             let place = offset
             guard current == UInt8(ascii: "\"") else { throw slip(.name) }
             let name = try string()
+            if sought?.name == name, sought?.offset == nil { sought?.offset = place }
             if let first = places.updateValue(place, forKey: name) {
                 throw refusal(
                     at: place,

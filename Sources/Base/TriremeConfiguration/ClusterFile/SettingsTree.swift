@@ -18,6 +18,17 @@ package enum SettingsTree {
         self = try SettingsParser.parse(SettingsEncoding.utf8(Array(json.utf8)))
     }
 
+    /// Reads a file's contents as people save them.
+    package init(file bytes: [UInt8]) throws(TriremeError) {
+        let text = SettingsEncoding.utf8(bytes)
+        guard text.contains(where: { $0 > 32 }) else { throw TriremeError(.invalidArgument, "it is empty") }
+        self = try SettingsParser.parse(text)
+    }
+
+    package static func line(ofName name: String, inFile bytes: [UInt8]) -> Int? {
+        SettingsParser.line(ofName: name, in: SettingsEncoding.utf8(bytes))
+    }
+
     /// Keeps all digits of each number.
     package init(exactJSON bytes: [UInt8]) throws(TriremeError) {
         guard bytes.contains(where: { $0 > 32 }) else { throw TriremeError(.invalidArgument, "it is empty") }

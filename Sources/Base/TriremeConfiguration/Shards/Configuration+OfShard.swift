@@ -47,6 +47,7 @@ extension Configuration {
             id: seat.id, address: seat.address ?? host.address,
             formerAddress: seat.address == nil ? host.formerAddress : nil, site: host.site)
         (member.role, member.logDevice) = (seat.role, seat.logDevice)
+        member.clientAddresses = host.clientAddresses
         member.pollsLogDevice = host.pollsLogDevice && seat.logDevice != nil
         if let port = host.respPort {
             member.respPort = try Self.port(port, plus: offset, "respPort of member \(host.id)", of: shard)
@@ -119,5 +120,7 @@ extension Configuration {
 
 extension Configuration.Member {
     /// In a shard's configuration: HOST:PORT at which this member serves the shard's remote clients.
-    package var shardAddress: String? { role == .witness ? nil : shardPort.map { "\(address):\($0)" } }
+    package var shardAddress: String? {
+        role == .witness ? nil : shardPort.map { IPAddress.join(advertisedAddresses[0], $0) }
+    }
 }

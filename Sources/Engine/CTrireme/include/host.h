@@ -47,8 +47,8 @@ int trm_node_count(void);
 /// The node of a processor; 0 where it is not known.
 int trm_cpu_node(int cpu);
 
-/// The lowest number among the processors that are threads of the same core; `cpu` where that is not known.
-int trm_cpu_core(int cpu);
+/// Keeps the calling thread on these CPUs; with none it is not pinned. Returns 0 or -errno.
+int trm_thread_confine(const int *cpus, int count);
 
 /// The processor this thread runs on at the moment.
 int trm_current_cpu(void);

@@ -102,8 +102,14 @@ int trm_ring_register_region(trm_ring *ring, void *base, size_t length, char *me
 /// Linux 6.9). Returns 0 or -errno.
 int trm_ring_busy_poll(trm_ring *ring, uint32_t microseconds);
 
-/// Whether a socket has received through a queue that can be polled. Loopback has none.
-bool trm_socket_has_napi(int descriptor);
+/// Cancels what waits for the socket `former`, and makes that descriptor a copy of `successor`. Only for a ring that polls a card.
+void trm_ring_replace_socket(trm_ring *ring, int former, int successor);
+
+/// The number of the card's queue through which the socket got its first datagram; 0 where there is none.
+uint32_t trm_socket_queue(int descriptor);
+
+/// Whether the kernel says that this network namespace has no such queue. It may wait for the lock of all interfaces.
+bool trm_card_queue_is_gone(uint32_t queue);
 
 // MARK: submissions
 //

@@ -37,6 +37,10 @@ extension CounterRow {
         CounterRow("logWrites", "Writes to the log.") { $0.log.writes },
         CounterRow("logBytesWritten", "Bytes written to the log.") { $0.log.bytes },
         CounterRow("logBatchesWritten", "Batches written to the log.") { $0.log.batches },
+        CounterRow("logWritesPeak", "Most writes to the log that were in flight at once.", .peak) {
+            $0.log.inFlightPeak
+        },
+        CounterRow("pollNanoseconds", "Time in which the reactor polled and had no work.") { $0.pollNanoseconds },
         CounterRow("timedTurns", "Turns of the reactor in which its stages were timed: one of 32.") {
             $0.stages.timedTurns
         },

@@ -4,6 +4,7 @@
 //     +4   u32 version       +24  u64 start, ns since 1970            8 bytes reserved
 //     +8   u32 entries       +32  u64 monotonic time of the write     u64 value
 //                            +40  u64 1: the writer marks the file
+//                            +48  u32 bytes, u32 offset of the notes, which are lines of text
 //
 // Little-endian. A reader sees each value whole, but not all of one moment.
 import CTrireme
@@ -27,7 +28,9 @@ public enum CountersLayout {
     }
     /// Of a replica's page with any number of members, so that a reader may map it before the writer has filled it.
     public static let fileBytes = fileBytes(
-        entries: CounterRow.all.count + ReplicaReport.names(members: Limits.members).count)
+        entries: CounterRow.all.count + ReplicaReport.names(members: Limits.members).count + noteEntries)
+    /// The notes may take the room of so many entries.
+    static let noteEntries: Int = 32
 }
 
 /// Why a counters page cannot be made or read, in one sentence.
@@ -54,8 +57,11 @@ public final class CountersPage {
     /// Makes the file, or takes over the one of a process that has ended.
     ///
     /// - Parameter shown: how many of the names readers see at first; `nil`: all.
-    public init(path: String, names: [String], shown: Int? = nil) throws(CountersPageError) {
-        let fileBytes = max(CountersLayout.fileBytes, CountersLayout.fileBytes(entries: names.count))
+    public init(path: String, names: [String], shown: Int? = nil, notes: [String] = []) throws(CountersPageError) {
+        let text = Array(
+            notes.joined(separator: "\n").utf8.prefix(CountersLayout.noteEntries * CountersLayout.entryBytes))
+        let fileBytes = max(
+            CountersLayout.fileBytes, CountersLayout.fileBytes(entries: names.count + CountersLayout.noteEntries))
         self.fileBytes = fileBytes
         precondition(names.allSatisfy { $0.utf8.count < CountersLayout.nameBytes }, "a counter's name is too long")
         var error: Int32 = 0
@@ -84,6 +90,7 @@ public final class CountersPage {
                 entry.storeBytes(of: byte, toByteOffset: place, as: UInt8.self)
             }
         }
+        (memory + Self.offset(names.count)).copyMemory(from: text, byteCount: text.count)
         // No entries until all of them stand: a reader of this moment finds an empty page.
         fill(0, CountersLayout.headerBytes)
         fill(CountersLayout.headerBytes, fileBytes - CountersLayout.headerBytes)
@@ -95,6 +102,7 @@ public final class CountersPage {
         words[2] = UInt64(getpid()).littleEndian
         words[3] = trm_realtime_nanoseconds().littleEndian
         words[5] = UInt64(mark >= 0 ? 1 : 0).littleEndian
+        words[6] = UInt64(Self.offset(names.count) << 32 | text.count).littleEndian
         fill(0, CountersLayout.headerBytes)
     }
     deinit {
@@ -180,6 +188,14 @@ public final class CountersReader {
         return word(32) == writtenAt
     }
 
+    /// Where the replica's threads run, and then any warnings about its machine. The text follows the last entry. Earlier releases have none.
+    public var notes: [String] {
+        let (offset, count) = (Int(word(48) >> 32), Int(word(48) & 0xFFFF_FFFF))
+        guard offset + count <= bytes else { return [] }
+        return UnsafeRawBufferPointer(start: base + offset, count: count).split(separator: 10).map {
+            String(decoding: $0, as: UTF8.self)
+        }
+    }
     /// Names and values, in the writer's order.
     public var entries: [(name: String, value: UInt64)] {
         let count = min(

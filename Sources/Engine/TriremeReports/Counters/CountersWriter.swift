@@ -8,10 +8,10 @@ final class CountersWriter: CountersSink {
     /// How many members the page shows. It has names for all that there can be.
     private var members: Int
 
-    init(path: String, members: Int) throws(CountersPageError) {
+    init(path: String, members: Int, notes: [String]) throws(CountersPageError) {
         self.members = members
         let names = CounterRow.all.map(\.name) + ReplicaReport.names(members: Limits.members)
-        page = try CountersPage(path: path, names: names, shown: Self.count(members: members))
+        page = try CountersPage(path: path, names: names, shown: Self.count(members: members), notes: notes)
     }
 
     private static func count(members: Int) -> Int {

@@ -26,7 +26,7 @@ public struct OwnLane: ~Copyable {
     public init(_ settings: EngineSettings, isDurable: Bool) {
         self.settings = settings
         laggards = Laggards(settings, isDurable: isDurable)
-        path = PathWindow(most: settings.pathBatches)
+        path = PathWindow(most: settings.inFlightMaximum - settings.windowBatches)
         sizer = WindowSizer(whole: settings.windowBatches)
         self.isDurable = isDurable
     }
@@ -91,12 +91,13 @@ public struct OwnLane: ~Copyable {
     // MARK: Windows
 
     /// Once per turn, before anything is sealed.
-    mutating func review(core: borrowing ReplicaCore, now: UInt64) {
+    mutating func review(core: borrowing ReplicaCore, diskNanoseconds: UInt64, now: UInt64) {
         laggards.review(sealed: sealed, core: core, now: now)
         if path.isDue(now: now), core.versions.level >= Versions.receiptLevel {
             // Even the sequencer may need two round trips, since its cut may wait for the reports of a quorum.
-            path.review(
-                executed: executed, roundTrip: max(core.decisionRoundTrip, 2 * core.timeouts.quorumRoundTrip), now: now)
+            let network = settings.pathBatches > 0 ? max(core.decisionRoundTrip, 2 * core.timeouts.quorumRoundTrip) : 0
+            // The batch is written, and then the votes for it. Twice that time lets the rate rise, from which the window follows.
+            path.review(executed: executed, roundTrip: network + 4 * diskNanoseconds, now: now)
         }
     }
 

@@ -26,7 +26,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Seals what the gateway has. A partial batch goes out at once when all own batches are decided; otherwise when it is
     /// full or has waited for its bound (Nagle's rule by completion).
     mutating func seal() {
-        own.review(core: core, now: now)
+        own.review(core: core, diskNanoseconds: log.travelNanoseconds, now: now)
         turnState.sealIsBlocked = false
         turnState.hasMoreToSeal = false
         tellFullDisk()

@@ -40,6 +40,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         core.advanceClock(now: now, wallClock: wallClock, paused: paused)
         if paused > 0 { for member in reporting.disks.indices { reporting.disks[member].notePause(paused, now: now) } }
         self.now = now
+        log.advanceClock(to: now)
         tally.counters.turns += 1
         network.level = min(core.versions.level, Versions.newestLevel)
         core.note(.logHasRoom(log.canAppendItems))
@@ -218,6 +219,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             due = min(due, sealDueAt(pendingSince: since))
         }
         if execution.timers.dueAt > now { due = min(due, execution.timers.dueAt) }
+        if log.recordsWaiting > 0 { due = min(due, log.opensAt) }
         if paceHolds { due = min(due, snapshots.pace.writes.opensAt) }
         return min(due, repair.dueAt(), tail.dueAt, application.nextTurnAt)
     }

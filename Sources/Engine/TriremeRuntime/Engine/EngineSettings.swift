@@ -14,6 +14,8 @@ public struct EngineSettings: Sendable {
     public var windowBatches: Int
     /// Own batches that may be in flight beyond the window, as long as the round trip alone explains them.
     public var pathBatches: Int = 0
+    /// The same for the latency of a disk that works on many writes at once. The larger of the two limits both together.
+    public var diskBatches: Int = 0
     /// Whether the network keeps the buffers of batches until their receipts come.
     public var holdsSentBatches: Bool = false
     /// Own batches that a receiver may not have executed and stored, at most: what fits into its socket and its share of buffers.
@@ -108,7 +110,7 @@ public struct EngineSettings: Sendable {
         holdsSentBatches = true
         pathBatches = followsPath ? max(0, PacketTransport.heldBatches - windowBatches) : 0
     }
-    public var inFlightMaximum: Int { windowBatches + pathBatches }
+    public var inFlightMaximum: Int { windowBatches + max(pathBatches, diskBatches) }
     /// They also cover ``pathBatches``, since the newest batches are the ones that are held.
     private var heldBuffers: Int { holdsSentBatches ? PacketTransport.heldBatches + PacketTransport.catchUpBatches : 0 }
 
@@ -116,7 +118,9 @@ public struct EngineSettings: Sendable {
     var retainedReceived: Int { retainedBatches - retainedOwn }
     /// Own buffers: a window, what is being filled, what the log or the network still holds of the last window, those retained, one
     /// for each client.
-    public var ownBuffers: Int { windowBatches * 2 + 8 + retainedOwn + clients + handedBuffers + heldBuffers }
+    public var ownBuffers: Int {
+        windowBatches * 2 + 8 + retainedOwn + clients + handedBuffers + max(heldBuffers, diskBatches)
+    }
     /// Received batches of one lane that may wait here for execution: what its owner's window allows, and one window more. Each
     /// lane has its share, so that a backlog of one never takes the room of the batch that another one lacks.
     public var laneShare: Int { windowBatches * (Self.stragglerFactor + 1) + pathBatches }

@@ -6,13 +6,16 @@ import Glibc
 struct CardPolling {
     private var wantedMicroseconds: UInt32
     /// 0 until it polls.
-    private var nanoseconds: UInt64 = 0
+    private(set) var nanoseconds: UInt64 = 0
 
     init(microseconds: UInt32) { wantedMicroseconds = microseconds }
 
+    var isWanted: Bool { wantedMicroseconds > 0 || isPolling }
+    var isPolling: Bool { nanoseconds > 0 }
+
     /// Begins when a datagram has come through a card. Returns what the log says then.
-    mutating func review(ring: OpaquePointer, hasCard: @autoclosure () -> Bool) -> LogLine? {
-        guard wantedMicroseconds > 0, hasCard() else { return nil }
+    mutating func review(ring: OpaquePointer, hasCard: Bool) -> LogLine? {
+        guard wantedMicroseconds > 0, hasCard else { return nil }
         let microseconds = exchange(&wantedMicroseconds, with: 0)
         let result = trm_ring_busy_poll(ring, microseconds)
         guard result == 0 else {

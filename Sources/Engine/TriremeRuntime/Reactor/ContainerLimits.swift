@@ -12,13 +12,13 @@ public struct ContainerLimits: Sendable {
         self.memoryBytes = memoryBytes
     }
 
-    /// Those of this process, read once.
-    public static let here: ContainerLimits = {
+    /// Those of this process at this moment.
+    public static var here: ContainerLimits {
         let found = trm_group_limits_find("/proc/self/cgroup", "/sys/fs/cgroup")
         return ContainerLimits(
             processors: found.processors > 0 ? Int(found.processors) : nil,
             memoryBytes: found.memory_bytes < .max ? found.memory_bytes : nil)
-    }()
+    }
 
     /// What a replica takes beside its buffers and its state: the program, its libraries and stacks.
     private static let programBytes: UInt64 = 48 << 20

@@ -20,6 +20,7 @@ struct CountersPublisher {
     private var cpuNanoseconds: UInt64 = 0
     /// Of the reactor's thread, beside those that the ring counts.
     private var systemCalls: UInt64 = 0
+    var pollNanoseconds: UInt64 = 0
 
     init(_ options: ReactorOptions, configuredBytes: UInt64) {
         self.options = options
@@ -72,6 +73,7 @@ struct CountersPublisher {
         sample.configuredBytes = configuredBytes
         sample.cpuNanoseconds = cpuNanoseconds
         sample.systemCalls = systemCalls
+        sample.pollNanoseconds = pollNanoseconds
         page.publish(sample, report)
     }
 }

@@ -26,8 +26,17 @@ extension Reactor {
         shard.start()
         announceRunning()
         var idling = Idling(options.placement.idle)
+        // When the last turn began, if it found no work and did not wait.
+        var (idleSince, hadCompletions): (UInt64?, Bool) = (nil, false)
         while !isStopping {
+            let executed = shard.engine.tally.counters.executedBatches
+            let hadReads = shard.engine.reads.isActive
             let turn = try shard.turn(ring: ground.ring)
+            if let idleSince { shard.count(pollNanoseconds: turn.begin - idleSince) }
+            let isIdle =
+                !hadCompletions && !hadReads && !turn.hasSealed
+                && shard.engine.tally.counters.executedBatches == executed
+            idleSince = isIdle && !shard.engine.log.device.needsPolling ? turn.begin : nil
             if turn.hasSealed { idling.noteWork() }
             // What left in the middle of the turn is over by now, and no reason to wake up.
             var (completed, needTurn) = ground.takeCompletions(for: &shard)
@@ -37,12 +46,15 @@ extension Reactor {
                 // Sending may have used up the link's share, which opens again at a time of its own.
                 let until = needTurn ? turn.begin : min(turn.due, shard.engine.network.deadline)
                 let maySleep = try rest(&shard, on: ground, until: until, &idling)
+                if maySleep { idleSince = nil }
                 let late = ground.takeCompletions(for: &shard)
                 completed += late.count
                 needTurn = needTurn || late.needTurn
                 sleepsOn = maySleep && !needTurn && !shard.mayGetMore && late.count > 0
             }
             if needTurn { idling.noteWork() }
+            hadCompletions = completed > 0
+            if hadCompletions { idleSince = nil }
             shard.engine.stages.note(completions: completed)
             shard.engine.stages.end(.kernel, work: completed)
         }
@@ -75,13 +87,19 @@ extension Reactor {
                 now = trm_monotonic_nanoseconds()
                 foundWork = try look(at: shard, on: ground)
             }
+            shard.count(pollNanoseconds: now - start)
             idling.polled(from: start, to: now, foundWork: foundWork || now >= due)
             return true
         case .sleep(let end):
             waker.announceSleep()
             defer { waker.awake() }
             let sleeps = !shard.hasWork && !isStopping
+            // A call that also sends is work, and returns as soon as that is done.
+            let onlyPolls = sleeps && shard.card.isPolling && trm_ring_pending(ground.ring) == 0
             try ground.enter(waitingNanoseconds: sleeps ? end - start : nil)
+            if onlyPolls {
+                shard.count(pollNanoseconds: min(trm_monotonic_nanoseconds() - start, shard.card.nanoseconds))
+            }
             return sleeps
         }
     }
@@ -90,12 +108,15 @@ extension Reactor {
     private func pollDisk<Device: ReactorDevice & ~Copyable>(
         _ shard: inout Shard<Device>, on ground: borrowing ReactorRing, until due: UInt64
     ) throws(RuntimeError) {
+        var last = trm_monotonic_nanoseconds()
         while true {
             let hasWork = try look(at: shard, on: ground)
             shard.count(systemCalls: 1)
-            if shard.engine.log.device.poll() || hasWork || trm_monotonic_nanoseconds() >= due { return }
+            if shard.engine.log.device.poll() || hasWork || last >= due { return }
             sched_yield()
             shard.count(systemCalls: 1)
+            let now = trm_monotonic_nanoseconds()
+            shard.count(pollNanoseconds: now - exchange(&last, with: now))
         }
     }
 

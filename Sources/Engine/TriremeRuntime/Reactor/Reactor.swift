@@ -47,6 +47,7 @@ public final class Reactor: @unchecked Sendable {
     public let addresses: AddressDesk
     public let requests = ShardRequests()
     let errands = Mutex(Errands())
+    let polledQueues: PolledQueues = PolledQueues()
     /// Whether another thread waits for a shard that may be at rest.
     let isRoused: Atomic<Bool> = Atomic(false)
 
@@ -82,7 +83,10 @@ public final class Reactor: @unchecked Sendable {
             options.shard == nil ? "trireme-\(options.identity.replica)" : options.threadPrefix)
         guard started == 0 else {
             me.release()
-            throw RuntimeError(.machine, "the reactor's thread could not be started (errno \(-started))")
+            throw RuntimeError(
+                .machine,
+                "the reactor's thread could not be started (errno \(-started))"
+                    + (started == -EINVAL ? ": give it a CPU of this process' cpuset" : ""))
         }
         self.thread = thread
         var rounds = 0
@@ -133,6 +137,9 @@ public final class Reactor: @unchecked Sendable {
         requests.add(request)
         rouse()
     }
+    /// Another thread calls this now and then while the reactor polls its card.
+    public func reviewCard() { if polledQueues.needNewSockets() { send(.renewSockets) } }
+
     /// See ``ShardRequests/askForSnapshot()``.
     public func askForSnapshot() -> UInt64 {
         defer { rouse() }

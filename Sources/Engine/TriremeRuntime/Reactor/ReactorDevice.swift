@@ -16,6 +16,8 @@ public protocol ReactorDevice: StorageDevice, ~Copyable {
     mutating func noteEnd(until end: UInt64)
     /// For benchmarks: each operation takes `factor` times as long. 0 and 1 change nothing.
     mutating func slowDown(by factor: UInt64)
+    /// When the next completion that was held back may be taken.
+    var heldUntil: UInt64 { get }
     /// A snapshot for another thread to read; `nil` where it is on a disk.
     func image(of file: SnapshotFile, _ options: ReactorOptions) -> MemorySnapshot?
 }
@@ -30,6 +32,7 @@ extension MemoryDevice: ReactorDevice {
     public mutating func poll() -> Bool { false }
     public mutating func noteEnd(until end: UInt64) {}
     public mutating func slowDown(by factor: UInt64) {}
+    public var heldUntil: UInt64 { .max }
     public func image(of file: SnapshotFile, _ options: ReactorOptions) -> MemorySnapshot? {
         MemorySnapshot(file, on: self, identity: options.identity, partitions: options.partitions)
     }

@@ -25,6 +25,10 @@ public struct ReactorOptions: Sendable {
     /// readmitted it (PROTOCOL §9).
     public var joins = false
     public var placement: Placement
+    /// What is odd about the CPUs or the card, for the log and `trireme status`.
+    package var machineWarnings: [String] = []
+    /// For benchmarks: each operation of the disk takes so much longer.
+    package var diskDelayNanoseconds: UInt64 = 0
     public var introduction = Introduction()
     /// Where the counters page is kept, if anywhere.
     public var countersPath: String?

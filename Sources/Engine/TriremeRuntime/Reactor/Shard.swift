@@ -61,7 +61,7 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         if mayRest { followRest(now: now) }
         engine.stages.note(submissions: trm_ring_pending(ring))
         engine.stages.end(.tick, work: 0)
-        return (now, due, engine.tally.counters.ownBatches > sealed)
+        return (now, min(due, engine.log.device.heldUntil), engine.tally.counters.ownBatches > sealed)
     }
 
     /// Takes the completion of a socket or a file. Returns whether that needs a turn.
@@ -70,6 +70,7 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         engine.log.device.complete(token: completion.token, result: completion.result)
         return true
     }
+    mutating func count(pollNanoseconds: UInt64) { pages.pollNanoseconds &+= pollNanoseconds }
     mutating func count(systemCalls: UInt64) { pages.count(systemCalls: systemCalls) }
 
     /// Whether another thread has left work. With a closed window commands wait for a completion, not for the CPU.
@@ -128,7 +129,11 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
             let mayTell = engine.network.level >= Versions.introductionLevel && !engine.core.membership.isAlone
             reactor.addresses.exchange(&engine.network, mayTell: mayTell, now: now)
             engine.network.refreshKernelDrops()
-            if let line = card.review(ring: ring, hasCard: engine.network.hasCardToPoll) { reactor.options.tell(line) }
+            if card.isWanted {
+                let queues = engine.network.cardQueues
+                if card.isPolling { reactor.polledQueues.note(queues) }
+                if let line = card.review(ring: ring, hasCard: queues != (0, 0, 0)) { reactor.options.tell(line) }
+            }
             pages.count(systemCalls: UDPNetwork.refreshCalls)
         }
         for request in reactor.requests.take() { take(request) }
@@ -152,6 +157,9 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         case .readmit: engine.allowReadmission()
         case .holdUpgrades(let version): engine.holdUpgrades(at: version)
         case .resync(let donor): engine.beginResync(from: donor)
+        case .renewSockets:
+            guard engine.network.renewReceivers() else { return reactor.polledQueues.askAgain() }
+            reactor.options.tell(.info("busy polling: the network card has new queues, and polling goes on with those"))
         case .slowDisk(let factor): engine.log.device.slowDown(by: factor)
         }
     }

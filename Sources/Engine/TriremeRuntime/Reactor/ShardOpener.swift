@@ -194,6 +194,7 @@ final class ShardOpener {
             throw RuntimeError(.machine, "a file of \(options.dataDirectory) was refused for I/O; raise ulimit -n")
         }
         device.attach(ring: ring, firstFile: Self.storageFiles)
+        device.delay(byNanoseconds: options.diskDelayNanoseconds)
         if options.pollsLogDevice, let refusal = device.beginPolling(beside: ring, region: memory) {
             options.tell(.warning(refusal))
         }

@@ -21,6 +21,8 @@ public enum ShardRequest: Sendable, Equatable {
     case fail(String)
     /// For benchmarks: each operation of the disk takes so many times as long from now on.
     case slowDisk(factor: UInt64)
+    /// See ``PolledQueues``.
+    case renewSockets
 
     /// Whether this one makes an earlier one needless.
     fileprivate func replaces(_ other: ShardRequest) -> Bool {

@@ -53,6 +53,7 @@ public struct CounterSample {
     public var configuredBytes: UInt64 = 0
     public var cpuNanoseconds: UInt64 = 0
     public var systemCalls: UInt64 = 0
+    public var pollNanoseconds: UInt64 = 0
 
     init<Device: StorageDevice & ~Copyable>(_ engine: borrowing Engine<Device, UDPNetwork>) {
         self.engine = engine.counters

@@ -18,51 +18,64 @@ public struct Sockets: ~Copyable {
 
     public private(set) var descriptors: InlineArray<4, Int32> = InlineArray(repeating: -1)
     private(set) var interface: trm_interface
+    private static var receivers: [Role] { [.data, .control, .unicast] }
+    private let joined: Bool
+    private let timed: Bool
+    private var formerDrops: InlineArray<4, UInt64> = InlineArray(repeating: 0)
     /// The lanes whose groups for batches this replica has left, since they would flood its link.
     private(set) var leftLanes: MemberSet = MemberSet()
 
     public init(
         _ options: UDPNetworkOptions, interface: trm_interface, plan: FragmentPlan, joined: Bool, timed: Bool
     ) throws(TransportError) {
-        self.interface = interface
-        let me = options.origin.me
-        let member = options.members.first { $0.id == me }!
-        let lanes = options.members.map(\.id).filter {
-            $0 != me && options.joinedLanes & (1 << UInt16($0.rawValue)) != 0
-        }
-        var receive = trm_udp_options()
-        receive.interface_index = interface.index
-        receive.interface_address = interface.address
-        receive.receive_buffer_bytes = UInt32(clamping: options.receiveBufferBytes)
-        receive.loop = true
-        receive.ttl = 1
-
-        var data = receive
-        data.bind_port = options.port
-        data.reuse_address = true
-        data.gro = joined
-        data.arrival_times = timed
-        descriptors[Role.data.rawValue] = try Self.open(
-            data, groups: lanes.map { options.multicastAddress + UInt32($0.index) })
-
-        var control = receive
-        control.bind_port = options.port + 1
-        control.reuse_address = true
-        descriptors[Role.control.rawValue] = try Self.open(
-            control, groups: lanes.map { options.multicastAddress + 16 + UInt32($0.index) })
-
-        // Not shared: of several sockets on one unicast port only one would receive, so a second owner is refused.
-        var unicast = receive
-        unicast.bind_address = member.address
-        unicast.bind_port = options.port + 2 + UInt16(me.rawValue)
-        unicast.gro = joined
-        unicast.arrival_times = timed
-        unicast.send_buffer_bytes = UInt32(clamping: options.sendBufferBytes)
-        descriptors[Role.unicast.rawValue] = try Self.open(unicast, groups: []) { Self.absence(of: member, $0) }
-
+        (self.interface, self.joined, self.timed) = (interface, joined, timed)
+        for role in Self.receivers { descriptors[role.rawValue] = try openReceiver(role, options) }
         let transmit = Self.batchOptions(options, interface: interface, plan: plan)
         descriptors[Role.transmit.rawValue] = try Self.open(transmit, groups: [])
     }
+
+    private func openReceiver(_ role: Role, _ options: UDPNetworkOptions) throws(TransportError) -> Int32 {
+        let me = options.origin.me
+        var socket = trm_udp_options()
+        (socket.interface_index, socket.interface_address) = (interface.index, interface.address)
+        socket.receive_buffer_bytes = UInt32(clamping: options.receiveBufferBytes)
+        (socket.loop, socket.ttl) = (true, 1)
+        (socket.gro, socket.arrival_times) = (joined && role != .control, timed && role != .control)
+        guard role != .unicast else {
+            // Not shared: of several sockets on one unicast port only one would receive, so a second owner is refused.
+            socket.reuse_address = self[role] >= 0
+            let member = options.members.first { $0.id == me }!
+            (socket.bind_address, socket.bind_port) = (member.address, options.port + 2 + UInt16(me.rawValue))
+            socket.send_buffer_bytes = UInt32(clamping: options.sendBufferBytes)
+            return try Self.open(socket, groups: []) { Self.absence(of: member, $0) }
+        }
+        (socket.bind_port, socket.reuse_address) = (options.port + (role == .control ? 1 : 0), true)
+        let wanted = options.joinedLanes & ~(role == .data ? leftLanes.bits : 0)
+        let lanes = options.members.map(\.id).filter { $0 != me && wanted & (1 << UInt16($0.rawValue)) != 0 }
+        return try Self.open(
+            socket, groups: lanes.map { options.multicastAddress + (role == .control ? 16 : 0) + UInt32($0.index) })
+    }
+
+    /// The new sockets take the descriptors and the ring's places of the former ones. A receive that is cancelled starts again by itself.
+    mutating func renewReceivers(_ options: UDPNetworkOptions, ring: OpaquePointer) throws(TransportError) {
+        // The former socket and the new one have the unicast port together for a moment.
+        var shares: Int32 = 1
+        setsockopt(self[.unicast], SOL_SOCKET, SO_REUSEADDR, &shares, 4)
+        defer {
+            shares = 0
+            setsockopt(self[.unicast], SOL_SOCKET, SO_REUSEADDR, &shares, 4)
+        }
+        for role in Self.receivers {
+            let new = try openReceiver(role, options)
+            defer { close(new) }
+            try Self.register(new, at: options.firstFile + UInt32(role.rawValue), with: ring)
+            formerDrops[role.rawValue] = drops(role)
+            trm_ring_replace_socket(ring, self[role], new)
+        }
+    }
+
+    /// Datagrams for which the socket had no room.
+    func drops(_ role: Role) -> UInt64 { formerDrops[role.rawValue] &+ trm_udp_drops(self[role]) }
 
     static func batchOptions(_ options: UDPNetworkOptions, interface: trm_interface, plan: FragmentPlan)
         -> trm_udp_options

@@ -333,13 +333,17 @@ public struct UDPNetwork: Network, ~Copyable {
 
     /// Reads how much the kernel dropped: ``refreshCalls`` system calls, so for a few times a second.
     public mutating func refreshKernelDrops() {
-        counters.controlKernelDrops = trm_udp_drops(sockets[.control])
+        counters.controlKernelDrops = sockets.drops(.control)
         counters.kernelDrops =
-            trm_udp_drops(sockets[.data]) &+ counters.controlKernelDrops &+ trm_udp_drops(sockets[.unicast])
+            sockets.drops(.data) &+ counters.controlKernelDrops &+ sockets.drops(.unicast)
     }
 
-    /// Whether a datagram has come through a receive queue that the kernel can poll. It takes system calls.
-    public var hasCardToPoll: Bool { [.control, .unicast].contains { trm_socket_has_napi(sockets[$0]) } }
+    /// The card's queue through which each socket got its first datagram, or 0.
+    public var cardQueues: (UInt32, UInt32, UInt32) {
+        (trm_socket_queue(sockets[.data]), trm_socket_queue(sockets[.control]), trm_socket_queue(sockets[.unicast]))
+    }
+    /// Replaces the sockets that receive, and returns whether that has worked. Datagrams that wait in them are lost.
+    public mutating func renewReceivers() -> Bool { (try? sockets.renewReceivers(options, ring: ring)) != nil }
     public static let refreshCalls: UInt64 = 3
 
     /// Send slots and transmissions in use: 0 when everything has left.

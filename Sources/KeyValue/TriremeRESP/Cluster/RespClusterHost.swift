@@ -32,6 +32,8 @@ package final class RespClusterHost: Sendable {
     /// How many nodes divide the process's descriptors and memory.
     let nodeCount: Int
     private let state: Mutex<State>
+    /// What each of this host's `clientAddresses` stands for.
+    private let networks: [[IPAddress]]
     private let servers: any EventLoopGroup
     private let probing: any EventLoop
     private let threads: [MultiThreadedEventLoopGroup]
@@ -64,6 +66,7 @@ package final class RespClusterHost: Sendable {
         threads: [MultiThreadedEventLoopGroup], probe: @escaping RespProber.Probe
     ) {
         let hints = ShardAtlas(map)
+        networks = (configuration.member(host)?.clientAddresses ?? []).map { (try? IPAddress.all(of: $0)) ?? [] }
         state = Mutex(State(configuration: configuration))
         (self.hints, id) = (hints, host)
         (self.servers, self.probing, self.threads) = (servers, probing, threads)
@@ -81,6 +84,15 @@ package final class RespClusterHost: Sendable {
     }
 
     private var configuration: Configuration { state.withLock { $0.configuration } }
+    /// A client that has come to this host's second address is sent to the second addresses of the others, since it may reach no other network.
+    func network(of localAddress: String) -> Int {
+        guard networks.count > 1 else { return 0 }
+        let local = IPAddress(String(localAddress[..<(localAddress.lastIndex(of: ":") ?? localAddress.endIndex)]))
+        return networks.firstIndex { $0.contains { $0 == local } } ?? networks.firstIndex {
+            $0.first?.family == local?.family
+        } ?? 0
+    }
+
     package var reach: Reach {
         get { state.withLock { $0.reach } }
         set { state.withLock { $0.reach = newValue } }

@@ -6,6 +6,7 @@ struct RespClusterText {
     /// They lack ranges that are in a shard which this host does not know. Libraries then say so, and skip no keys silently.
     let owners: [ShardMap.Entry]
     let own: RespClusterNode
+    let network: Int
 
     private func ranges(_ view: RespShardView) -> [ClosedRange<Int>] {
         owners.first { $0.id == view.shard.id }?.ranges ?? []
@@ -22,7 +23,7 @@ struct RespClusterText {
             reply.integer(span.upperBound)
             for node in nodes {
                 reply.array(4)
-                reply.bulk(node.name)
+                reply.bulk(node.name(in: network))
                 reply.integer(node.port)
                 reply.bulk(node.id)
                 reply.map(0)
@@ -44,7 +45,9 @@ struct RespClusterText {
                 reply.map(7)
                 for word in ["id", node.address.id, hasTLS ? "tls-port" : "port"] { reply.bulk(word) }
                 reply.integer(node.address.port)
-                for word in ["ip", node.address.name, "endpoint", node.address.name] { reply.bulk(word) }
+                for word in ["ip", node.address.name(in: network), "endpoint", node.address.name(in: network)] {
+                    reply.bulk(word)
+                }
                 for word in ["role", isPrimary ? "master" : "replica", "replication-offset"] { reply.bulk(word) }
                 reply.integer(0)
                 reply.bulk("health")
@@ -67,7 +70,7 @@ struct RespClusterText {
                     address.id == ownID ? "myself" : nil, isPrimary ? "master" : "slave", isSilent ? "fail" : nil,
                 ]
                 return
-                    "\(address.id) \(address.name):\(address.port)@0 \(flags.compactMap(\.self).joined(separator: ",")) "
+                    "\(address.id) \(address.name(in: network)):\(address.port)@0 \(flags.compactMap(\.self).joined(separator: ",")) "
                     + "\(isPrimary ? "-" : listed[0].node.address.id) 0 0 \(place + 1) "
                     + "\(isSilent ? "disconnected" : "connected")\(isPrimary ? spans.joined() : "")\n"
             }

@@ -79,7 +79,7 @@ extension RespConnection {
                 if case .none(let advice) = host.reach, mayBeSpread { advice } else { "send one command for each" }
             return refuse(RespError.crossShard(owners[0], other, advice: advice))
         }
-        let answer = { self.reply(node.redirection(of: range, to: owners[0])) }
+        let answer = { self.reply(node.redirection(of: range, to: owners[0], from: self.localAddress)) }
         guard let place = host.prober.place(ofShard: owners[0]),
             !host.prober.view(place).isFresh(since: loop.eventLoop.now - Self.redirectionAge)
         else {
@@ -96,7 +96,7 @@ extension RespConnection {
         guard let refusal = reply.flatMap(KeyValueRefusal.init), let node = loop.configuration.node else { return nil }
         var isPipelined: Bool { outstanding > 1 || hasInput }
         switch refusal {
-        case .moved(let range, let shard): return node.redirection(of: range, to: shard)
+        case .moved(let range, let shard): return node.redirection(of: range, to: shard, from: localAddress)
         case .unnumbered: return RespError.repeatInSession
         case .split where sessions.doubtful.contains(number), .overdue where sessions.doubtful.contains(number),
             .overdue where sessions.guests[number] != nil:
@@ -241,7 +241,7 @@ extension RespConnection {
                 fill(
                     RespClusterText(
                         views: node.host.prober.views.filter { !$0.isRemoved }, owners: node.host.hints.presentShards,
-                        own: node),
+                        own: node, network: node.host.network(of: self.localAddress)),
                     &$0)
             }
         }
@@ -251,7 +251,7 @@ extension RespConnection {
 }
 
 extension RespClusterNode {
-    fileprivate func redirection(of range: Int, to owner: Int) -> String {
+    fileprivate func redirection(of range: Int, to owner: Int, from localAddress: String) -> String {
         // A shard may still name one that has passed the range on, and was removed.
         let owner = host.hints.wasRemoved(owner) ? host.hints.owner(ofRange: range) : owner
         guard owner != shard else { return RespError.behind }
@@ -259,7 +259,7 @@ extension RespClusterNode {
             return
                 "-CLUSTERDOWN the key has moved to shard \(owner), which this host does not know yet: try again\r\n"
         }
-        return RespError.moved(range, to: host.prober.view(place))
+        return RespError.moved(range, to: host.prober.view(place), network: host.network(of: localAddress))
     }
 }
 
@@ -292,12 +292,12 @@ extension RespError {
     static let fixedCluster: String =
         "-ERR only CLUSTER SLOTS, SHARDS, NODES, INFO, KEYSLOT, COUNTKEYSINSLOT, GETKEYSINSLOT, MYID and MYSHARDID are served: 'trireme shard' changes the shards and moves their ranges, and 'trireme host' changes the hosts\r\n"
 
-    fileprivate static func moved(_ range: Int, to view: RespShardView) -> String {
+    fileprivate static func moved(_ range: Int, to view: RespShardView, network: Int) -> String {
         guard let node = view.primary?.address else {
             return
                 "-CLUSTERDOWN no member of shard \(view.shard.id) has a respPort: give them one, and restart them\r\n"
         }
-        return "-MOVED \(range) \(node.name):\(node.port)\r\n"
+        return "-MOVED \(range) \(node.name(in: network)):\(node.port)\r\n"
     }
     fileprivate static func crossShard(_ first: Int, _ second: Int, advice: String) -> String {
         "-CROSSSLOT Keys in request don't hash to the same slot: shards \(first) and \(second) own them; give them one {tag}, or \(advice)\r\n"

@@ -90,8 +90,8 @@ enum RespProbe {
             channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(Asker(answer)) }
         }
         let connected =
-            (try? SocketAddress(ipAddress: node.name, port: node.port)).map { bootstrap.connect(to: $0) }
-            ?? bootstrap.connect(host: node.name, port: node.port)
+            (try? SocketAddress(ipAddress: node.names[0], port: node.port)).map { bootstrap.connect(to: $0) }
+            ?? bootstrap.connect(host: node.names[0], port: node.port)
         connected.whenComplete { result in
             guard case .success(let channel) = result else { return answer.succeed(nil) }
             channel.closeFuture.whenComplete { _ in answer.succeed(nil) }

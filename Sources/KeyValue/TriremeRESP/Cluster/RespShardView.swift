@@ -58,7 +58,7 @@ struct RespShardView: Sendable {
         (shard, hosts, epoch) = (newer.shard, newer.hosts, isBehind ? epoch : newer.epoch)
         nodes = nodes.filter { old in
             newNode(on: old.address.host).map {
-                ($0.address.name, $0.address.port) == (old.address.name, old.address.port)
+                ($0.address.names, $0.address.port) == (old.address.names, old.address.port)
             } == true
         }
         list(ids)
@@ -83,13 +83,14 @@ struct RespShardView: Sendable {
     }
 
     private func newNode(on id: Int) -> Node? {
-        guard let host = hosts[id],
+        guard var host = hosts[id],
             let port = host.respPort.flatMap({ UInt16(exactly: Int($0) + (shard.portOffset ?? shard.id)) })
         else {
             return nil
         }
+        host.address = shard.seat(of: id)?.address ?? host.address
         let address = RespNodeAddress(
-            cluster: cluster, host: id, name: shard.seat(of: id)?.address ?? host.address, port: Int(port))
+            cluster: cluster, host: id, names: host.advertisedAddresses, port: Int(port))
         return Node(address: address, isInOwnSite: host.site == hosts[ownHost]?.site)
     }
 
@@ -154,16 +155,18 @@ package struct RespNodeAddress: Sendable {
     /// The shard's.
     package let cluster: ClusterID
     package let host: Int
-    /// An IPv4 address or a host name, as the cluster file has it.
-    let name: String
+    /// Addresses or host names, as the cluster file has them: one for each network of clients.
+    let names: [String]
     package let port: Int
     /// Forty hexadecimal digits, the same at every host and after every start.
     let id: String
 
-    init(cluster: ClusterID, host: Int, name: String, port: Int) {
-        (self.cluster, self.host, self.name, self.port) = (cluster, host, name, port)
+    init(cluster: ClusterID, host: Int, names: [String], port: Int) {
+        (self.cluster, self.host, self.names, self.port) = (cluster, host, names, port)
         id = Self.id(cluster: cluster, host: host)
     }
+
+    func name(in network: Int) -> String { names[network < names.count ? network : 0] }
 
     /// - Parameter host: `nil` for the ID of the shard itself.
     static func id(cluster: ClusterID, host: Int?) -> String {

@@ -21,6 +21,7 @@ extension StatusPage {
         let counters: [Counter]
         let access: AccessNote?
         let store: StoreNote?
+        let notes: [String]?
     }
 
     package var bytesToSend: [UInt8] {
@@ -33,7 +34,7 @@ extension StatusPage {
                 ]
             }, processID: processID, startNanoseconds: startNanoseconds, readNanoseconds: readNanoseconds,
             isLive: isLive, isHung: isHung, counters: entries.map { Sent.Counter(name: $0.name, value: $0.value) },
-            access: access, store: store)
+            access: access, store: store, notes: notes)
         return Array((try? JSONEncoder().encode(sent)) ?? Data())
     }
 
@@ -46,7 +47,7 @@ extension StatusPage {
             name: nil, processID: sent.processID, startNanoseconds: sent.startNanoseconds,
             readNanoseconds: sent.readNanoseconds, entries: sent.counters.map { ($0.name, $0.value) },
             isLive: sent.isLive, isHung: sent.isHung, stuck: sent.stuck.flatMap(Self.stuckCall), access: sent.access,
-            store: sent.store)
+            store: sent.store, notes: sent.notes ?? [])
         guard report.map({ (1...Limits.members).contains($0.members.count) }) ?? true else { return nil }
     }
 

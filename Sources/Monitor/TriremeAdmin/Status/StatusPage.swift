@@ -18,6 +18,7 @@ package struct StatusPage: Sendable {
     let stuck: StuckCall?
     var access: AccessNote?
     var store: StoreNote?
+    var notes: [String] = []
 }
 
 extension StatusPage {
@@ -29,6 +30,7 @@ extension StatusPage {
         isHung = reader.isHung()
         stuck = CallNotes.stuckCall(in: path)
         entries = reader.entries
+        notes = isLive ? reader.notes : []
         processID = reader.processID
         startNanoseconds = reader.startNanoseconds
         readNanoseconds = trm_realtime_nanoseconds()
@@ -53,6 +55,7 @@ extension StatusPage {
         return damageWarnings + (stranger.map { [$0] } ?? [])
     }
 
+    package var machineLines: [String] { notes.map(\.printable) }
     package var storeWarnings: [String] { (store?.warnings ?? []).map(\.printable) }
     package var storeLines: [String] { (store.map { [$0.summary] } ?? []) + storeWarnings }
     package var accessWarnings: [String] { (access?.warnings ?? []).map { "access: \($0.printable)" } }
@@ -78,6 +81,10 @@ extension StatusPage {
             members.append(.init(name: "accessWarnings", value: .array(access.warnings.map(JSON.string))))
         }
         members += store?.json ?? []
+        if let placement = notes.first {
+            members.append(.init(name: "placement", value: .string(String(placement.trimmingPrefix("placement: ")))))
+            members.append(.init(name: "machineWarnings", value: .array(notes.dropFirst().map(JSON.string))))
+        }
         if let report { members += ReportText.json(report) }
         for (name, value) in entries where !ReplicaReport.holds(name) {
             let isNumber = name != "stateHash" && name != "strangerAddress"

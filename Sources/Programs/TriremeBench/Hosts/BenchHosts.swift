@@ -1,5 +1,6 @@
-// All hosts of a run that is measured from elsewhere: the daemons of a cluster's file, and whether they are alike.
 import CTrireme
+// All hosts of a run that is measured from elsewhere: the daemons of a cluster's file, and whether they are alike.
+import FoundationEssentials
 import Glibc
 import Trireme
 import TriremeCLISupport
@@ -54,9 +55,22 @@ package final class BenchHosts {
 extension BenchRun {
     /// Has every host do something, and waits for all answers. Only for a run on other hosts.
     func askHosts(_ what: String, seconds: Double, _ request: (Int) -> HostRequest) throws -> [HostAnswer] {
-        guard let hosts else { return [] }
-        for (index, replica) in hosts.replicas.enumerated() { replica.post(request(index)) }
-        return try hosts.replicas.map { try answer(of: $0, what, seconds: seconds) }
+        try ask(hosts?.replicas ?? [], to: what, seconds: seconds, request)
+    }
+
+    func ask(_ hosts: [any HostedReplica], to what: String, seconds: Double, _ request: (Int) -> HostRequest) throws
+        -> [HostAnswer]
+    {
+        for (index, host) in hosts.enumerated() { host.post(request(index)) }
+        return try hosts.map { try answer(of: $0, what, seconds: seconds) }
+    }
+
+    func sendCommands(to hosts: [any HostedReplica]) throws {
+        let commands = options.payload.file?.bytes ?? []
+        for start in stride(from: 0, to: commands.count, by: HostRequest.pieceBytes) {
+            let piece = Data(commands[start...].prefix(HostRequest.pieceBytes))
+            _ = try ask(hosts, to: "take the commands", seconds: 30) { _ in .commands(piece) }
+        }
     }
     func answer(of replica: any HostedReplica, _ what: String, seconds: Double) throws -> HostAnswer {
         let end = trm_monotonic_nanoseconds() + UInt64(seconds * 1e9)

@@ -1,8 +1,9 @@
-// What a measurement says of the machine that it ran on: results of two machines, or of one before and after a change, compare only with it.
 import CTrireme
 import FoundationEssentials
 import Glibc
 import TriremeConfiguration
+// What a measurement says of the machine that it ran on: results of two machines, or of one before and after a change, compare only with it.
+import TriremePlacement
 import TriremeTerminal
 import TriremeTuning
 
@@ -14,6 +15,7 @@ package struct HostFacts: Codable, Sendable, Equatable {
         /// `nil` where the driver does not say.
         package var megabitsPerSecond: Int?
         package var mtu: Int
+        package var node: Int?
     }
     /// One row of `trireme tune check`.
     package struct Tuning: Codable, Sendable, Equatable {
@@ -35,6 +37,9 @@ package struct HostFacts: Codable, Sendable, Equatable {
     package var name = "?"
     package var processor: String?
     package var processors = 0
+    package var cores: Int = 0
+    package var nodes: Int = 1
+    package var disk: DiskFacts?
     package var kernel = "?"
     /// `nil` where this process does not see the interface.
     package var networkCard: NetworkCard?
@@ -43,17 +48,21 @@ package struct HostFacts: Codable, Sendable, Equatable {
 
     /// This machine, now.
     /// - Parameter interface: the one that the replicas use; `nil`: none that can be seen from here.
-    package static func here(interface: String?) -> HostFacts {
+    package static func here(interface: String?, log: String? = nil) -> HostFacts {
         var about = utsname()
         uname(&about)
         var facts = HostFacts()
         facts.name = withUnsafeBytes(of: &about.nodename) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
         facts.kernel = withUnsafeBytes(of: &about.release) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
         facts.processor = processorName
-        facts.processors = Int(trm_cpu_count())
+        let topology = Topology(Topology().allowed)
+        (facts.processors, facts.cores, facts.nodes) = (topology.cpus.count, topology.coreCount, topology.nodeCount)
+        facts.disk = log.map(DiskFacts.init(holding:))
+        var settings = HostSettings()
+        settings.devices = Set(facts.disk?.names ?? [])
         facts.networkCard = interface.flatMap(card)
         if let profile = Profiles.named(profile) {
-            facts.tuning = HostSettings().check(profile).map {
+            facts.tuning = settings.check(profile).map {
                 Tuning(name: $0.setting.name, found: $0.foundText, wanted: "\($0.wanted)", isMet: $0.isMet)
             }
         }
@@ -73,23 +82,29 @@ package struct HostFacts: Codable, Sendable, Equatable {
             return text.flatMap { Int($0.filter { !$0.isWhitespace }) }
         }
         guard let mtu = number("mtu") else { return nil }
-        let driver = try? FileManager.default.destinationOfSymbolicLink(atPath: "\(folder)/device/driver")
+        let card = TriremePlacement.NetworkCard(interface)
+        let driver = try? FileManager.default.destinationOfSymbolicLink(
+            atPath: "/sys/class/net/\(card.ports.first ?? interface)/device/driver")
         return NetworkCard(
             interface: interface, driver: driver?.split(separator: "/").last.map(String.init),
-            megabitsPerSecond: number("speed").flatMap { $0 > 0 ? $0 : nil }, mtu: mtu)
+            megabitsPerSecond: number("speed").flatMap { $0 > 0 ? $0 : nil }, mtu: mtu, node: card.node)
     }
 
     // MARK: Words
 
     /// One line for people.
     package var sentence: String {
-        var parts = ["\(processors) CPUs" + (processor.map { " (\($0))" } ?? ""), "Linux \(kernel)"]
+        var parts = [
+            "\(processors) CPUs on \(cores) cores\(nodes > 1 ? " and \(nodes) NUMA nodes" : "")"
+                + (processor.map { " (\($0))" } ?? ""), "Linux \(kernel)",
+        ]
         if let card = networkCard {
             var text = card.interface
             if let driver = card.driver { text += " (\(driver))" }
             if let speed = card.megabitsPerSecond { text += " at \(Format.grouped(speed)) Mbit/s" }
             parts.append(text + ", MTU \(card.mtu)")
         }
+        if let disk { parts.append(disk.words) }
         return parts.joined(separator: ", ")
     }
     /// `nil` where all settings are as the profile wants them.
@@ -109,6 +124,7 @@ package struct HostFacts: Codable, Sendable, Equatable {
                 ("link", card.megabitsPerSecond.map { "\($0) Mbit/s" } ?? "?"), ("MTU", "\(card.mtu)"),
             ]
         }
+        if let disk { all.append(("disk", disk.words)) }
         return all + tuning.map { ($0.name, $0.found) }
     }
 
@@ -117,6 +133,8 @@ package struct HostFacts: Codable, Sendable, Equatable {
             .init(name: "name", value: .string(name)),
             .init(name: "processor", value: processor.map(JSON.string) ?? .null),
             .init(name: "processors", value: .integer(processors)), .init(name: "kernel", value: .string(kernel)),
+            .init(name: "cores", value: .integer(cores)), .init(name: "nodes", value: .integer(nodes)),
+            .init(name: "disk", value: disk?.json ?? .null),
         ]
         members.append(
             .init(
@@ -125,7 +143,7 @@ package struct HostFacts: Codable, Sendable, Equatable {
                     .members([
                         "interface": .string(card.interface), "driver": card.driver.map(JSON.string) ?? .null,
                         "megabitsPerSecond": card.megabitsPerSecond.map(JSON.integer) ?? .null,
-                        "mtu": .integer(card.mtu),
+                        "mtu": .integer(card.mtu), "node": card.node.map(JSON.integer) ?? .null,
                     ])
                 } ?? .null))
         members.append(

@@ -12,6 +12,8 @@ package enum HostRequest: Codable, Sendable {
     case commands(Data)
     /// Prepares a directory and starts this host's replica.
     case start(ReplicaOrder, clusterFile: String, keyFile: String?)
+    /// Starts clients in the place of a replica.
+    case load(LoadOrder)
     /// A signal for the replica.
     case signal(Int32)
     case beginMeasuring
@@ -31,6 +33,8 @@ package enum HostRequest: Codable, Sendable {
 package enum HostAnswer: Codable, Sendable {
     case done
     case refused(String)
+    /// With the card through which the load leaves.
+    case loads(HostFacts)
     case machine(MachineUse)
     case limits(MachineLimits)
     case multicast(bytesPerSecond: Double, lost: UInt64)
@@ -79,6 +83,11 @@ package struct ReplicaOrder: Codable, Sendable {
     package var tasks: Int?
     package var together: Int?
     package var usesExecutor: Bool?
+    /// See ``PlacementProfile/words``.
+    package var placement: String?
+    /// Where it serves client hosts.
+    package var listen: String?
+    package var diskDelayMicroseconds: Int?
 
     package func arguments(
         clusterFile: String, data: String, page: String, counters: String, labour: Labour, namespace: String? = nil,
@@ -98,6 +107,9 @@ package struct ReplicaOrder: Codable, Sendable {
         if let readPath { arguments += ["--read-path", readPath.rawValue] }
         if lanes > 1 { arguments += ["--lanes", "\(lanes)"] }
         if payload != .padding { arguments += ["--payload", payload.rawValue] }
+        if let placement { arguments += ["--placement", placement] }
+        if let listen { arguments += ["--listen", listen] }
+        if let diskDelayMicroseconds { arguments += ["--disk-delay", "\(diskDelayMicroseconds)"] }
         if isQuiet { arguments.append("--quiet") }
         if !isActive { arguments.append("--idle") }
         if let namespace { arguments += ["--network-namespace", namespace] }

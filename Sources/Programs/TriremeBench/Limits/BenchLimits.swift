@@ -15,6 +15,8 @@ package struct BenchLimit: Sendable {
     /// Part of the limit that the run used; over 1 where the figure of the machine moved meanwhile.
     package var share: Double
     package var note: String
+    /// Of several hosts, the one that sets this limit.
+    package var host: Int?
 
     package init(
         key: String, usedKey: String? = nil, name: String, unit: String, machine: Double, used: Double,
@@ -54,7 +56,7 @@ package struct BenchLimits: Sendable {
     package var verdict: String {
         if let binds {
             return
-                "\(binds.name) \(binds.name.hasSuffix("s") ? "are" : "is") the bottleneck: \(Format.fixed(binds.share * 100, 0)) % of what there is"
+                "\(binds.name)\(binds.host.map { " of host \($0)" } ?? "") \(binds.name.hasSuffix("s") ? "are" : "is") the bottleneck: \(Format.fixed(binds.share * 100, 0)) % of what there is"
         }
         if let path = paths.bottleneck { return path }
         let closest = limits.max { $0.share < $1.share }
@@ -71,7 +73,8 @@ package struct BenchLimits: Sendable {
                 limit.name, Format.significant(limit.machine) + " " + limit.unit,
                 Format.significant(limit.used)
                     + " " + (limit.usedKey == limit.key ? limit.unit : "/s"),
-                Format.fixed(limit.share * 100, 1) + " %", limit.note,
+                Format.fixed(limit.share * 100, 1) + " %",
+                limit.note + (limit.host.map { "; as on host \($0), which has least to spare" } ?? ""),
             ])
         }
         return Format.named(rows) + paths.lines + [verdict]

@@ -16,6 +16,12 @@ extension BenchRun {
         for (place, machine) in machines.enumerated() { result.hosts[place].limits = machine }
         let machine = MachineLimits.together(machines)
         var limits = [processorLimit(result), copyLimit(result, machine), checksumLimit(result, machine)]
+        if let thread = result.busiestThread {
+            limits.append(
+                BenchLimit(
+                    key: "busiestThread", name: thread.name, unit: "CPUs", machine: 1, used: thread.share,
+                    note: "the busiest thread, without its polling"))
+        }
         if let network = result.network {
             limits.append(linkLimit(network))
         } else if options.replicas > 1, options.networkNamespaces == nil {
@@ -54,12 +60,15 @@ extension BenchRun {
 
     private func processorLimit(_ result: BenchResult) -> BenchLimit {
         let use = result.processors
+        let shares = result.hosts.map(\.use.processors).map { $0.busy / max(0.01, Double($0.count) - $0.stolen) }
         let available = max(0.01, Double(use.count) - use.stolen)
         var note = "replicas \(Format.fixed(result.processorsUsed, 2)), all work \(Format.fixed(use.busy, 2))"
         if use.stolen >= 0.05 { note += ", taken by the hypervisor \(Format.fixed(use.stolen, 2))" }
-        return BenchLimit(
+        var limit = BenchLimit(
             key: "processors", name: "CPUs", unit: "CPUs", machine: Double(use.count),
-            used: result.processorsUsed, share: max(use.busy, result.processorsUsed) / available, note: note)
+            used: result.processorsUsed, share: max(shares.max() ?? 0, result.processorsUsed / available), note: note)
+        if shares.count > 1 { limit.host = shares.indices.max { shares[$0] < shares[$1] } }
+        return limit
     }
 
     /// User space fills a batch once; the kernel copies it in at the sender and out at every receiver; some are copied on arrival.
@@ -98,12 +107,15 @@ extension BenchRun {
 
     private func diskLimit(_ result: BenchResult, _ machine: Double) -> BenchLimit {
         let log = LogOptions()
-        return BenchLimit(
+        var limit = BenchLimit(
             key: "durableWriteMegabytesPerSecond", name: "durable writes", unit: "MB/s", machine: machine / 1e6,
             used: perSecond(result, "logBytesWritten") / 1e6,
             note:
-                "\(options.replicas) logs, up to \(log.bytesPerWrite >> 10) KiB a write, \(log.writesInFlight) in flight each"
+                "\(options.replicas) logs, up to \(log.bytesPerWrite >> 10) KiB a write, \(result.counters["logWritesPeak"]) in flight at most"
         )
+        let rates = result.hosts.map { $0.limits?.durableBytesPerSecond ?? 0 }
+        if rates.count > 1 { limit.host = rates.indices.min { rates[$0] < rates[$1] } }
+        return limit
     }
 
     /// A sleep costs the time of a wake-up: so many of them are so much of a processor.

@@ -8,14 +8,15 @@ extension BenchRun {
     func multicastLimit(_ result: inout BenchResult, _ cluster: Configuration) throws -> BenchLimit {
         try checkInterrupted()
         // By unicast every receiver's copy is sent, and counted, for itself.
-        let byUnicast = options.dissemination == .unicast
+        let isRing = result.paths.way == "ring"
+        let byUnicast = isRing || result.paths.way.hasPrefix("unicast")
         let copies = byUnicast ? Double(options.replicas - 1) : 1
         var lost: UInt64 = 0
         let machine: Double
         if let hosts {
             var slowest = Double.infinity
             for sender in hosts.replicas.indices {
-                let found = try measure(from: sender, hosts, try plan(cluster, sender: sender))
+                let found = try measure(from: sender, hosts, try plan(cluster, sender: sender, result))
                 result.hosts[sender].multicastBytesPerSecond = found.bytesPerSecond
                 if sender < lanes { slowest = min(slowest, found.bytesPerSecond) }
                 lost += found.lost
@@ -24,9 +25,10 @@ extension BenchRun {
             let link = LinkRate(bitsPerSecond: slowest * 8)
             machine =
                 byUnicast
-                ? slowest * Double(lanes) : NetworkFigures.limit(link, origins: lanes, replicas: options.replicas) / 8
+                ? slowest * Double(isRing ? options.replicas : lanes)
+                : NetworkFigures.limit(link, origins: lanes, replicas: options.replicas) / 8
         } else {
-            let plan = try plan(cluster, sender: 0)
+            let plan = try plan(cluster, sender: 0, result)
             var receivers: [ChildProcess] = []
             defer { receivers.end(patienceMilliseconds: 1_000) }
             for member in 1..<plan.members { receivers.append(try MulticastReceiver.start(plan, member: member)) }
@@ -36,7 +38,7 @@ extension BenchRun {
         }
         try checkInterrupted()
         return BenchLimit(
-            key: "multicastGigabytesPerSecond", name: byUnicast ? "unicast" : "multicast", unit: "GB/s",
+            key: "multicastGigabytesPerSecond", name: result.paths.way, unit: "GB/s",
             machine: machine * copies / 1e9,
             used: Double(result.counters["batchBytesSent"]) / max(result.seconds, 1e-9) / 1e9,
             note: (hosts == nil ? "one sender" : "each host in turn")
@@ -45,7 +47,7 @@ extension BenchRun {
     }
 
     /// The replicas have ended, so on other hosts their group and ports are free, and known to the firewalls.
-    private func plan(_ cluster: Configuration, sender: Int) throws -> MulticastPlan {
+    private func plan(_ cluster: Configuration, sender: Int, _ result: BenchResult) throws -> MulticastPlan {
         let others = (0..<options.replicas).filter { $0 != sender }
         let addresses = ([sender] + others).compactMap { IPv4.parse(cluster.members[$0].address) }
         let chosen = hosts == nil ? try FreeGroup.choose(members: options.replicas) : cluster.group
@@ -56,7 +58,7 @@ extension BenchRun {
             interface: cluster.interface, addresses: addresses, group: group, port: chosen.port,
             batchBytes: options.batchBytes,
             windowBatches: cluster.ownWindowBatches)
-        plan.unicastOnly = options.dissemination != .multicast
+        plan.unicastOnly = result.paths.way != "multicast"
         return plan
     }
 

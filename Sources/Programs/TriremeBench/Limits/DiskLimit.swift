@@ -6,24 +6,27 @@ import TriremeStorage
 import TriremeTerminal
 
 package enum DiskLimit {
-    private static let seconds = 1.5
+    private static let seconds = 0.75
 
-    /// Bytes a second that so many logs together can write, each with the log's write size and number of writes in flight.
+    /// Bytes a second that so many logs together can write, each with the log's write size and the better of its least and its greatest depth.
     ///
     /// - Parameters:
     ///   - directories: data directories of replicas that have ended; what their segments hold is overwritten.
     ///   - geometry: of their logs.
     package static func measure(_ directories: [String], _ geometry: LogGeometry, batchBytes: Int) throws -> Double {
-        let rates = try Workers.run(directories.count) { index -> Result<Double, any Error> in
-            Result { try write(directories[index], geometry, batchBytes: batchBytes) }
-        }
-        return try rates.reduce(0) { try $0 + $1.get() }
+        try [LogOptions().writesInFlight, WriteDepth.maximum].map { depth in
+            let rates = try Workers.run(directories.count) { index -> Result<Double, any Error> in
+                Result { try write(directories[index], geometry, batchBytes: batchBytes, depth: depth) }
+            }
+            return try rates.reduce(0) { try $0 + $1.get() }
+        }.max() ?? 0
     }
 
-    private static func write(_ path: String, _ geometry: LogGeometry, batchBytes: Int) throws -> Double {
+    private static func write(_ path: String, _ geometry: LogGeometry, batchBytes: Int, depth: Int) throws -> Double {
         var device = RingDevice(
             try DataDirectory(at: path, geometry: geometry, logDevice: LogDevice.lastPath(of: path)))
-        let options = LogOptions()
+        var options = LogOptions()
+        options.writesInFlight = depth
         // As many batches as a log write takes, one after another in memory.
         let batch = roundedToPages(batchBytes)
         let pieces = max(1, min(options.batchesPerWrite, min(options.bytesPerWrite, geometry.segmentBytes) / batch))

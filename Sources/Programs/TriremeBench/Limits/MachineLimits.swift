@@ -35,19 +35,15 @@ package struct MachineLimits: Codable, Sendable {
             wakeUpMicroseconds: try WakeUpLimit.measure())
     }
 
-    /// Several machines as one: what they do together, and how long a wake-up takes on the slowest.
-    static func together(_ all: [MachineLimits]) -> MachineLimits {
-        var sum = all[0]
-        for limits in all.dropFirst() {
-            sum.copyBytesPerSecond += limits.copyBytesPerSecond
-            sum.checksumBytesPerSecond += limits.checksumBytesPerSecond
-            sum.cipherBytesPerSecond += limits.cipherBytesPerSecond
-            if let more = limits.durableBytesPerSecond {
-                sum.durableBytesPerSecond = (sum.durableBytesPerSecond ?? 0) + more
-            }
-            sum.wakeUpMicroseconds = max(sum.wakeUpMicroseconds, limits.wakeUpMicroseconds)
-        }
-        return sum
+    /// Several machines as one. Each stores and executes everything, so all go at the pace of the slowest.
+    package static func together(_ all: [MachineLimits]) -> MachineLimits {
+        func total(_ rates: [Double]) -> Double? { rates.min().map { $0 * Double(all.count) } }
+        return MachineLimits(
+            copyBytesPerSecond: total(all.map(\.copyBytesPerSecond)) ?? 0,
+            checksumBytesPerSecond: total(all.map(\.checksumBytesPerSecond)) ?? 0,
+            checksum: all[0].checksum, cipherBytesPerSecond: total(all.map(\.cipherBytesPerSecond)) ?? 0,
+            durableBytesPerSecond: total(all.compactMap(\.durableBytesPerSecond)),
+            wakeUpMicroseconds: all.map(\.wakeUpMicroseconds).max() ?? 0)
     }
 
     package var json: JSON {

@@ -98,8 +98,7 @@ package final class BenchPage: @unchecked Sendable {
     }
 
     /// When command number `number` of a lane is meant to be sent in an open loop.
-    @inline(__always)
-    func intended(_ number: UInt64, every interval: Double, offset: Double) -> UInt64 {
+    @inline(__always) package func intended(_ number: UInt64, every interval: Double, offset: Double) -> UInt64 {
         startNanoseconds &+ UInt64((Double(number) + offset) * interval)
     }
 
@@ -133,6 +132,11 @@ package final class BenchPage: @unchecked Sendable {
         get { self[word: 20] != 0 }
         set { self[word: 20] = newValue ? 1 : 0 }
     }
+    /// Commands of a load over TCP that got an error, or no reply.
+    package var failed: UInt64 {
+        get { self[word: 21] }
+        set { self[word: 21] = newValue }
+    }
     /// When a batch, of whatever lane, was last executed here.
     package var progressNanoseconds: UInt64 {
         get { self[word: Self.progressWord] }
@@ -148,6 +152,33 @@ package final class BenchPage: @unchecked Sendable {
     package var allocations: UInt64 {
         get { self[word: 32] }
         set { self[word: 32] = newValue }
+    }
+
+    /// For clients that see no replica: replies are their progress.
+    package func noteReplies(_ count: UInt64, at now: UInt64) {
+        longestGapNanoseconds =
+            phase == .measure && progressNanoseconds > 0 ? max(longestGapNanoseconds, now - progressNanoseconds) : 0
+        (answered, progressNanoseconds) = (answered + count, now)
+    }
+
+    /// Stands for the pages of several threads: it divides the load among them, and adds up what they have counted.
+    package func exchange(with parts: [BenchPage]) {
+        let (phase, load) = (phase, load)
+        for part in parts {
+            (part.commandsPerSecond, part.startNanoseconds) = (
+                commandsPerSecond / Double(parts.count), startNanoseconds
+            )
+            part.load = load
+            part.phase = phase
+        }
+        let leastDrained = parts.map(\.drained).min() ?? 0
+        for word in Self.histogramWord..<Self.readHistogramWord {
+            self[word: word] = parts.reduce(0) { $0 + $1[word: word] }
+        }
+        (answered, failed) = (parts.reduce(0) { $0 + $1.answered }, parts.reduce(0) { $0 + $1.failed })
+        progressNanoseconds = parts.map(\.progressNanoseconds).min() ?? 0
+        longestGapNanoseconds = parts.map(\.longestGapNanoseconds).max() ?? 0
+        (drained, isReady) = (leastDrained, parts.allSatisfy(\.isReady))
     }
 
     package var latencies: LatencyRecorder { LatencyRecorder(words + Self.histogramWord) }

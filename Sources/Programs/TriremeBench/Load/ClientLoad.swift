@@ -39,7 +39,7 @@ extension Client: CommandSink {}
 #endif
 
 /// Submits generated commands as fast as they are taken, or at even intended times, and measures how long each takes to be answered.
-final class ClientLoad: @unchecked Sendable {
+package final class ClientLoad: @unchecked Sendable {
     private let page: BenchPage
     private let source: any LoadSource
     private let plan: LoadPlan
@@ -60,8 +60,10 @@ final class ClientLoad: @unchecked Sendable {
     private var interval = 0.0
     private var issued: UInt64 = 0
     private var answered: UInt64 = 0
+    /// Set on a client host, where a command that fails does not count as answered.
+    private var onError: ((String) -> Void)?
 
-    init(page: BenchPage, source: any LoadSource, plan: LoadPlan, reads: ReadLoad?) {
+    package init(page: BenchPage, source: any LoadSource, plan: LoadPlan, reads: ReadLoad?) {
         self.reads = reads
         self.page = page
         self.source = source
@@ -100,8 +102,19 @@ final class ClientLoad: @unchecked Sendable {
             _ = trm_set_timer_slack(1)
             // The client would pass over its own replica while that is not ready.
             while page.phase != .stop, host.board.report.readiness != .ready { usleep(1_000) }
-            var client = try RemoteClient(RemoteSettings(addresses: [address]))
-            while page.phase != .stop, !host.hasEnded {
+            try run(RemoteClient(RemoteSettings(addresses: [address]))) { !host.hasEnded }
+        }
+
+        package func run(_ settings: RemoteSettings, onError: @escaping (String) -> Void) throws(TriremeError) {
+            self.onError = onError
+            let client = try RemoteClient(settings)
+            page.isReady = true
+            try run(client) { true }
+        }
+
+        private func run(_ client: RemoteClient, while goesOn: () -> Bool) throws(TriremeError) {
+            var client = client
+            while page.phase != .stop, goesOn() {
                 follow(client.outstanding)
                 let now = trm_monotonic_nanoseconds()
                 let isSending = isSending(at: now)
@@ -276,6 +289,12 @@ final class ClientLoad: @unchecked Sendable {
     private func noteAnswered(_ taken: Int, _ meter: inout ReplyMeter) {
         meter.flush()
         guard taken > 0 else { return }
+        if let onError {
+            if meter.failed < taken { page.noteReplies(UInt64(taken) - meter.failed, at: trm_monotonic_nanoseconds()) }
+            page.failed += meter.failed
+            if let error = meter.error { onError("\(error)") }
+            return
+        }
         answered &+= UInt64(taken)
         sessions?.noteAnswered(total: answered)
         page.answered = answered
@@ -290,11 +309,18 @@ final class ClientLoad: @unchecked Sendable {
         /// The tags of what was submitted together follow each other.
         private var first: UInt64 = 0
         private var count: UInt64 = 0
+        private(set) var failed: UInt64 = 0
+        private(set) var error: TriremeError?
 
         init(_ load: ClientLoad) { (self.load, isOpenLoop) = (load, load.interval > 0) }
 
         @inline(__always) mutating func take(_ tag: UInt64, _ outcome: RawOutcome) {
-            guard case .reply = outcome else { return }
+            switch outcome {
+            case .reply: break
+            case .refused(let found), .unknown(let found):
+                (failed, error) = (failed + 1, found)
+                return
+            }
             if now == 0 { now = trm_monotonic_nanoseconds() }
             if isOpenLoop { return load.latencies.record(nanoseconds: now &- min(now, load.intended(tag)), count: 1) }
             if tag &- first >= UInt64(ClientLoad.together) {

@@ -91,6 +91,21 @@ package struct LatencyCounts: Sendable, Equatable {
         return difference
     }
 
+    /// The buckets that are not empty, so that the histograms of several reports can be merged.
+    package var json: JSON {
+        let used = counts.indices.filter { counts[$0] > 0 }
+        return .members([
+            "nanoseconds": .array(used.map { .unsigned(LatencyBuckets.nanoseconds(index: $0)) }),
+            "counts": .array(used.map { .unsigned(counts[$0]) }),
+        ])
+    }
+    package init(_ json: JSON) {
+        self.init()
+        for case (.integer(let value), .integer(let count)) in zip(json["nanoseconds"].items, json["counts"].items) {
+            counts[LatencyBuckets.index(nanoseconds: UInt64(clamping: value))] = min(UInt64(clamping: count), 1 << 44)
+        }
+    }
+
     package var total: UInt64 { counts.reduce(0, &+) }
 
     /// The same as a histogram of nanoseconds.

@@ -23,6 +23,10 @@ package struct CommandPool: Sendable, Equatable {
         guard let stored = try? [UInt8](Data(contentsOf: URL(filePath: path))) else {
             throw CLIError("the run's commands cannot be read from \(path)")
         }
+        try self.init(stored: stored, name: path)
+    }
+
+    package init(stored: [UInt8], name path: String) throws(CLIError) {
         var offset = 0
         while stored.count - offset >= CommandLayout.headerBytes {
             let length = Int(stored.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: offset, as: UInt32.self) })

@@ -35,6 +35,8 @@ package struct BenchResult: Sendable {
         package var allocations: UInt64?
         package var isSequencer = false
         package var wasKilled = false
+        /// Where its threads ran.
+        package var placement: String = ""
 
         package init() {}
     }
@@ -87,6 +89,11 @@ package struct BenchResult: Sendable {
     package var slowReplica: Int?
     /// One where all replicas are on this machine, else one for each.
     package var hosts: [Host] = []
+    var clientHosts: [Host] = []
+    package var cluster: Configuration?
+    package var latencies: LatencyCounts = LatencyCounts()
+    var failedCommands: UInt64 = 0
+    var busiestThread: ThreadUse?
     package var processors: ProcessorUse { MachineUse.together(hosts.map(\.use)).processors }
     package var standstill: MachineStandstill { MachineUse.together(hosts.map(\.use)).standstill }
     package var paths: PathFigures = PathFigures()
@@ -145,7 +152,17 @@ package struct BenchResult: Sendable {
         members.append(.init(name: "compression", value: compression.json))
         if let network { members.append(.init(name: "network", value: network.json)) }
         members.append(.init(name: "hosts", value: .array(hosts.map(\.json))))
-        return members
+        if isOfTarget {
+            members.removeAll {
+                !["schema", "configuration", "throughput", "latencyMicroseconds", "series"].contains($0.name)
+            }
+            members.append(
+                .init(
+                    name: "counters",
+                    value: .object(
+                        countersJSON.filter { ["longestGapMilliseconds", "commandsBehind"].contains($0.name) })))
+        }
+        return members + setupMembers
     }
 
     var throughputJSON: JSON {
@@ -177,7 +194,7 @@ package struct BenchResult: Sendable {
             "stateHash": .string(Format.hex(replica.stateHash)),
             "executedCommands": .unsigned(replica.executedCommands),
             "allocations": replica.allocations.map(JSON.unsigned) ?? .null,
-            "wasKilled": .bool(replica.wasKilled),
+            "wasKilled": .bool(replica.wasKilled), "placement": .string(replica.placement),
         ])
     }
 
@@ -201,6 +218,12 @@ package struct BenchResult: Sendable {
 
     /// The final table.
     package func lines(isBrief: Bool = false) -> [String] {
+        if isOfTarget {
+            return [
+                headline, "latency " + percentiles.line,
+                "longest gap " + Format.duration(microseconds: longestGapMilliseconds * 1_000),
+            ] + behindLines + setupLines
+        }
         var rows = [["replica", "commands/s", "p50", "cpu s", "resident", "configured", "commit", "state hash"]]
         for replica in replicas {
             rows.append([
@@ -225,7 +248,7 @@ package struct BenchResult: Sendable {
         if let network {
             lines.append(network.line(repairedBytes: counters["repairedBytes"] + counters["bytesRepeated"]))
         }
-        lines += behindLines
+        lines += behindLines + setupLines
         lines.append(
             agrees
                 ? "agreement: all replicas have the same commit index and state hash"
@@ -240,7 +263,9 @@ package struct BenchResult: Sendable {
 
     package var headline: String {
         "\(Format.grouped(Int(commandsPerSecond))) commands/s, \(Format.fixed(megabytesPerSecond, 1)) MB/s, "
-            + "\(options.durability == .disk ? "durable" : "in memory"), \(options.replicas) replicas (* sequencer), "
+            + (isOfTarget
+                ? ""
+                : "\(options.durability == .disk ? "durable" : "in memory"), \(options.replicas) replicas (* sequencer), ")
             + "\(options.commandBytes)-byte commands"
     }
 
@@ -266,7 +291,7 @@ package struct BenchResult: Sendable {
         return growth <= rate * max(0.01, seconds / 50) + 2 * Double(options.replicas)
     }
 
-    private var behindLines: [String] {
+    var behindLines: [String] {
         guard let rate = options.commandsPerSecond, !keepsUp else { return [] }
         return [
             "BEHIND: \(Format.grouped(commandsBehind)) \(unit) that were due at the end were not answered; the cluster does not "

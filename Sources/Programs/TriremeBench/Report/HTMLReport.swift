@@ -12,7 +12,7 @@ package struct HTMLReport {
     package var text: String {
         var body = "<header><h1>\(Format.grouped(Int(result.commandsPerSecond))) commands/s</h1>\n"
         body += "<p>\(HTML.escaped(description))</p>\n"
-        if result.options.readPercent < 100 {
+        if result.options.readPercent < 100, !result.isOfTarget {
             body += "<p>\(HTML.escaped(result.payload.line + result.compression.remark))</p>\n"
         }
         body += "<p class=\"dim\">\(HTML.escaped(machine))</p></header>\n"
@@ -21,7 +21,7 @@ package struct HTMLReport {
         body += "<h2>\(report.sweep.isEmpty ? "The run" : "The closed loop")</h2>\n<div class=\"charts\">\n"
         body += percentileChart + seriesCharts + "</div>\n"
         if let limits = report.limits { body += "<h2>Limits of the machine</h2>\n" + table(limits) }
-        body += "<h2>Where time goes</h2>\n" + stages + "<h2>Replicas</h2>\n" + replicas
+        if !result.isOfTarget { body += "<h2>Where time goes</h2>\n" + stages + "<h2>Replicas</h2>\n" + replicas }
         if result.hosts.count > 1 { body += "<h2>Hosts</h2>\n" + HostTable(result.hosts).html }
         return HTML.page(title: "Trireme: \(Format.grouped(Int(result.commandsPerSecond))) commands/s", body: body)
     }
@@ -32,14 +32,17 @@ package struct HTMLReport {
         let options = result.options
         let load =
             options.commandsPerSecond.map { "open loop at \(Format.grouped(Int($0))) commands/s" } ?? "closed loop"
+        if let clients = options.load, clients.hasTarget {
+            return "a cluster that serves, \(clients.words), \(load), \(Format.significant(result.seconds)) s"
+        }
         return "\(options.replicas) replicas, \(options.durability == .disk ? "durable" : "in memory"), "
             + "\(options.commandBytes)-byte commands of the \(options.service) service, \(load), "
-            + "\(Format.significant(result.seconds)) s on \(options.interface)"
+            + "\(Format.significant(result.seconds)) s\(options.interface.isEmpty ? "" : " on \(options.interface)")"
             + (report.agrees ? "; all replicas agreed" : "; THE REPLICAS DID NOT AGREE")
     }
 
     private var machine: String {
-        "\(Self.date) UTC" + (result.hosts.count == 1 ? ", \(result.hosts[0].facts.sentence)" : "")
+        "\(Self.date) UTC; " + (result.setupLines + result.behindLines).joined(separator: "; ")
     }
 
     private static var date: String {
@@ -60,6 +63,7 @@ package struct HTMLReport {
             ("system calls for 1,000", Format.significant(result.systemCallsPerThousandCommands)),
             ("datagrams lost", Format.grouped(result.datagramsLost)),
         ]
+        if result.isOfTarget { all.removeLast(2) }
         if let allocations = result.allocationsPerThousandCommands {
             all.append(("allocations for 1,000", Format.significant(allocations)))
         }

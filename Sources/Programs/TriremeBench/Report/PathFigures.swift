@@ -23,6 +23,9 @@ package struct PathFigures: Sendable {
         var bytesPerMicrosecond: Double { Double(windowBytes) / max(roundTripMicroseconds, 1) }
     }
     private var paths: [Path] = []
+    private var ways: Set<String> = []
+    /// How the batches really travelled. Where multicast does not reach a member, its origin falls back to unicast or to the ring.
+    package var way: String { ways.isEmpty ? "none" : ways.sorted(by: >).joined(separator: " and ") }
 
     package init() {}
     /// - Parameter counter: reads a replica's counter by its name.
@@ -30,8 +33,11 @@ package struct PathFigures: Sendable {
         for from in replicas {
             for to in replicas {
                 func value(_ name: String) -> UInt64 { counter(from, "member\(to)\(name)") ?? 0 }
+                let way =
+                    counter(from, "way") ?? 0 >= 2
+                    ? "ring" : counter(from, "way") == 1 || value("IsByUnicast") == 1 ? "unicast" : "multicast"
+                if to != from { ways.insert(way) }
                 guard value("WindowBytes") > 0 else { continue }
-                let way = counter(from, "way") ?? 0 >= 2 ? "ring" : value("IsByUnicast") == 1 ? "unicast" : "multicast"
                 paths.append(
                     Path(
                         from: from, to: to, way: value("IsLinkSlow") == 1 ? "left behind" : way,

@@ -12,7 +12,8 @@ package enum SweepTable {
                 Format.grouped(Int(point.result.options.commandsPerSecond ?? 0)),
                 Format.grouped(Int(point.result.commandsPerSecond)), p(0.5), p(0.9), p(0.99), p(0.999),
                 Format.duration(microseconds: percentiles.maximumMicroseconds),
-                Format.fixed(point.result.processorsUsed, 2), point.keptUp ? "" : "does not keep up",
+                point.result.isOfTarget ? "-" : Format.fixed(point.result.processorsUsed, 2),
+                point.keptUp ? "" : "does not keep up",
             ])
         }
         return Format.table(rows)

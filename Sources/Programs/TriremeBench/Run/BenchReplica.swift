@@ -39,6 +39,9 @@ package struct BenchReplica {
     package var replicasHere: Int?
     /// The network namespace to run in; `nil`: the one that it was started in.
     package var networkNamespace: String?
+    /// Where it serves client hosts, in place of a load of its own.
+    package var listen: String?
+    package var diskDelayNanoseconds: UInt64 = 0
 
     package init(
         configuration: Configuration, replica: Int, dataDirectory: String, pagePath: String, countersPath: String,
@@ -70,6 +73,7 @@ package struct BenchReplica {
             let host = try ReplicaHost.start(
                 configuration, replica: replica, dataDirectory: dataDirectory, format: true,
                 machine: service.machine(page, configuration.partitions),
+                diskDelayNanoseconds: diskDelayNanoseconds,
                 load: clients != .inprocess
                     ? nil
                     : { pool in
@@ -149,10 +153,14 @@ package struct BenchReplica {
     }
     /// The client stays in this process, so that the run counts its processor time.
     private func startRemoteClient(of host: ReplicaHost, _ page: BenchPage, _ source: any LoadSource)
-        throws -> Workers.Worker<Void>
+        throws -> Workers.Worker<Void>?
     {
         #if Programs
             let served = try Replica(host, configuration, dataDirectory: dataDirectory)
+            if let listen {
+                try served.listen(on: listen)
+                return nil
+            }
             let address = try served.listen(
                 on: "\(IPv4.description(host.board.report.members[replica].address)):0"
             ).address

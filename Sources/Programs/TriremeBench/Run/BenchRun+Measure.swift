@@ -10,6 +10,7 @@ import TriremeTerminal
 private struct Sample {
     var nanoseconds = trm_monotonic_nanoseconds()
     var answered: [UInt64]
+    var failed: UInt64
     /// Of each replica's own commands.
     var latencies: [LatencyCounts]
     var reads: [UInt64]
@@ -17,6 +18,7 @@ private struct Sample {
 
     init(_ pages: [BenchPage]) {
         answered = pages.map(\.answered)
+        failed = pages.reduce(0) { $0 + $1.failed }
         latencies = pages.map(\.latencyCounts)
         reads = pages.map(\.readsAnswered)
         readLatencies = pages.map(\.readLatencyCounts)
@@ -45,37 +47,48 @@ extension BenchRun {
         var result = BenchResult(options: chosen)
         result.payload.measure(options.payload.source(service, lane: 0, lanes: 1, commandBytes: options.commandBytes))
         let idle = try options.linkRate.map { _ in try datagrams() }
+        let failedBefore = Sample(sources).failed
         let start = try warmUp(commandsPerSecond)
-        for page in pages { page.phase = .measure }
-        let meter = hosts == nil ? MachineMeter() : nil
-        _ = try askHosts("measure", seconds: 10) { _ in .beginMeasuring }
-        let first = Sample(pages)
+        for page in pages + clients.pages { page.phase = .measure }
+        let meter =
+            hosts == nil && cluster != nil
+            ? MachineMeter(processes: children.compactMap { ($0 as? ChildProcess)?.processID }) : nil
+        _ = try ask((hosts?.replicas ?? []) + clients.hosts, to: "measure", seconds: 10) { _ in .beginMeasuring }
+        let first = Sample(sources)
         let cpu = children.map(\.cpuNanoseconds)
         let allocated = pages.map(\.allocations)
         let before = CountersSum(self)
         result.series = try live(from: first)
         // Everything of one moment, before anybody is asked for more.
-        let last = Sample(pages)
-        result.counters = CountersSum(self).counted(since: before, by: alive)
+        let last = Sample(sources)
+        let after = CountersSum(self)
+        result.counters = after.counted(since: before, by: alive)
         let cpuAfter = children.map(\.cpuNanoseconds)
         let allocatedAfter = pages.map(\.allocations)
         result.paths = PathFigures(replicas: alive) { counters[$0][$1] }
-        result.hosts = try hostResults(meter)
+        result.hosts = try meter.map { [.init(facts: facts, use: $0.end())] } ?? results(of: hosts?.replicas ?? [])
+        result.clientHosts = try zip(clientFacts, results(of: clients.hosts)).map { .init(facts: $0, use: $1.use) }
         result.seconds = last.seconds(since: first)
+        result.cluster = cluster
+        result.busiestThread = busiestThread(result) { after.counted(since: before, by: [$0]) }
         result.commands = last.commands(since: first)
         let latencies = last.latencies(since: first)
-        result.percentiles = withoutSlowed(latencies).percentiles
+        result.latencies = withoutSlowed(latencies)
+        result.percentiles = result.latencies.percentiles
         result.reads = last.reads(since: first)
         result.readPercentiles = withoutSlowed(last.readLatencies(since: first)).percentiles
-        result.slowReplica = slowed
+        result.slowReplica = options.load == nil ? slowed : nil
         result.longestGapMilliseconds = longestGap(end: last.nanoseconds)
         if let commandsPerSecond {
-            let origins = healthy.filter { $0 < lanes }
+            let origins = options.load == nil ? healthy.filter { $0 < lanes } : Array(sources.indices)
             func backlog(_ sample: Sample) -> Double {
                 let due =
-                    commandsPerSecond / Double(lanes) * Double(sample.nanoseconds - min(sample.nanoseconds, start))
+                    commandsPerSecond / Double(senders) * Double(sample.nanoseconds - min(sample.nanoseconds, start))
                     / 1e9
-                return max(0, origins.reduce(0) { $0 + due - Double(sample.operations(of: $1) &- answeredBefore[$1]) })
+                return max(
+                    0,
+                    origins.reduce(0) { $0 + due - Double(sample.operations(of: $1) &- answeredBefore[$1]) }
+                        - Double(sample.failed - failedBefore))
             }
             result.commandsBehind = UInt64(backlog(last))
             result.commandsBehindAtFirst = UInt64(backlog(first))
@@ -84,9 +97,13 @@ extension BenchRun {
             var about = BenchResult.Replica()
             about.id = replica
             about.wasKilled = killed.contains(replica)
-            about.percentiles = latencies[replica].percentiles
-            about.commandsPerSecond =
-                Double(last.answered[replica] &- first.answered[replica]) / max(result.seconds, 1e-9)
+            about.placement = String(counters[replica].notes.first?.trimmingPrefix("placement: ") ?? "")
+            if options.load == nil { about.percentiles = latencies[replica].percentiles }
+            let own =
+                options.load == nil
+                ? last.answered[replica] &- first.answered[replica]
+                : after.counted(since: before, by: [replica])["ownCommands"]
+            about.commandsPerSecond = Double(own) / max(result.seconds, 1e-9)
             if !about.wasKilled {
                 about.cpuSeconds = Double(cpuAfter[replica] &- cpu[replica]) / 1e9
                 if allocated[replica] != .max {
@@ -99,6 +116,8 @@ extension BenchRun {
             result.replicas.append(about)
         }
         try settle(&result)
+        // A command that was in flight at the end may fail only now.
+        result.failedCommands = Sample(sources).failed - first.failed
         if let replica = pages.firstIndex(where: \.hasWrongAnswer) {
             throw CLIError("replica \(replica) gave a read a wrong answer, so the figures mean nothing")
         }
@@ -129,10 +148,28 @@ extension BenchRun {
                 + "mean nothing: run this release on every host")
     }
 
-    private func hostResults(_ meter: MachineMeter?) throws -> [BenchResult.Host] {
-        if let meter { return [.init(facts: facts, use: meter.end())] }
-        let answers = try askHosts("say what was measured", seconds: 10) { _ in .endMeasuring }
-        return zip(hosts?.facts ?? [], answers).map { facts, answer in
+    private func busiestThread(_ result: BenchResult, counted: (Int) -> Counted) -> ThreadUse? {
+        // Either one host has all replicas, or each has one.
+        let ofReplicas = result.hosts.enumerated().flatMap { host, about in
+            about.use.threads.map { thread in
+                let id = host + thread.process
+                let executing = about.use.threads.filter { $0.process == thread.process && $0.executes }.reduce(0) {
+                    $0 + $1.share
+                }
+                return thread.working(
+                    inReplica: id, counted(id), executing: executing,
+                    seconds: result.seconds)
+            }
+        }
+        let ofClients = result.clientHosts.enumerated().flatMap { host, about in
+            about.use.threads.map { ThreadUse(name: "a thread of client host \(host)", share: $0.share) }
+        }
+        return (ofReplicas + ofClients).max { $0.share < $1.share }
+    }
+
+    private func results(of hosts: [any HostedReplica]) throws -> [BenchResult.Host] {
+        let answers = try ask(hosts, to: "say what was measured", seconds: 10) { _ in .endMeasuring }
+        return zip(hosts.map(\.greeting.facts), answers).map { facts, answer in
             guard case .machine(let use) = answer else { return .init(facts: facts, use: MachineUse()) }
             return .init(facts: facts, use: use)
         }
@@ -170,16 +207,16 @@ extension BenchRun {
     private func beginLoad(perSecond: Double?, readPercent: Int) -> UInt64 {
         let start = trm_monotonic_nanoseconds() + 20_000_000
         load += 1
-        answeredBefore = pages.map(\.operationsAnswered)
-        let (laneRate, share) = ((perSecond ?? 0) / Double(lanes), Double(readPercent) / 100)
-        for page in pages {
+        answeredBefore = sources.map(\.operationsAnswered)
+        let (laneRate, share) = ((perSecond ?? 0) / Double(senders), Double(readPercent) / 100)
+        for page in pages + clients.pages {
             page.commandsPerSecond = laneRate * (1 - share)
             page.readsPerSecond = laneRate * share
             page.readPercent = UInt64(readPercent)
             page.startNanoseconds = start
             page.load = load
         }
-        for page in pages { page.phase = .warmUp }
+        for page in pages + clients.pages { page.phase = .warmUp }
         return start
     }
 
@@ -187,7 +224,7 @@ extension BenchRun {
     private func warmUp(_ perSecond: Double?) throws -> UInt64 {
         let start = beginLoad(perSecond: perSecond, readPercent: options.unloggedPercent)
         try wait(seconds: 30, for: "a sequencer and the first replies") {
-            self.pages.map(\.operationsAnswered) != self.answeredBefore
+            self.sources.map(\.operationsAnswered) != self.answeredBefore
         }
         try wait(until: start + UInt64(options.warmUpSeconds * 1e9))
         return start
@@ -208,7 +245,7 @@ extension BenchRun {
                 fault?.act(on: self)
             }
             try wait(until: next)
-            let now = Sample(pages)
+            let now = Sample(sources)
             let percentiles = withoutSlowed(now.latencies(since: previous)).percentiles
             let point = BenchSecond(
                 endSeconds: now.seconds(since: first),
@@ -223,8 +260,7 @@ extension BenchRun {
                 + Format.padded(Format.duration(microseconds: point.p99Microseconds), 8)
             say(
                 Format.padded("\(second) s", 5) + (options.unloggedPercent == 100 ? "" : commands) + reads
-                    + "   commit "
-                    + commits.joined(separator: " "))
+                    + (commits.isEmpty ? "" : "   commit ") + commits.joined(separator: " "))
             previous = now
             second += 1
         }
@@ -240,24 +276,27 @@ extension BenchRun {
 
     /// The question of a run with a slow replica is what the others' clients see.
     private func withoutSlowed(_ latencies: [LatencyCounts]) -> LatencyCounts {
-        latencies.indices.filter { $0 != slowed }.reduce(LatencyCounts()) { $0 + latencies[$1] }
+        latencies.indices.filter { $0 != slowed || options.load != nil }.reduce(LatencyCounts()) { $0 + latencies[$1] }
     }
     /// Replicas that were neither ended nor slowed down.
     private var healthy: [Int] { alive.filter { $0 != slowed } }
 
     private func longestGap(end: UInt64) -> Double {
         // Under reads alone, a replica without clients has nothing to do.
-        let gaps = healthy.filter { $0 < lanes || options.unloggedPercent < 100 }.map { replica in
-            let last = pages[replica].progressNanoseconds
-            return max(pages[replica].longestGapNanoseconds, end > last ? end - last : 0)
+        let watched =
+            cluster == nil ? sources : healthy.filter { $0 < lanes || options.unloggedPercent < 100 }.map { pages[$0] }
+        let gaps = watched.map { page in
+            let last = page.progressNanoseconds
+            return max(page.longestGapNanoseconds, end > last ? end - last : 0)
         }
         return Double(gaps.max() ?? 0) / 1e6
     }
 
     private func drain() throws {
-        for page in pages { page.phase = .drain }
+        for page in pages + clients.pages { page.phase = .drain }
         try wait(seconds: 60, for: "the replies that were still in flight") {
-            self.alive.allSatisfy { self.pages[$0].isDrained }
+            self.options.load == nil
+                ? self.alive.allSatisfy { self.pages[$0].isDrained } : self.sources.allSatisfy(\.isDrained)
         }
     }
 
@@ -269,7 +308,7 @@ extension BenchRun {
         var seen: [SettledState] = []
         result.agrees = try becomesTrue(within: 30) {
             let states = self.states
-            standing = Set(states).count == 1 && states == seen ? standing + 1 : 0
+            standing = Set(states).count <= 1 && states == seen ? standing + 1 : 0
             seen = states
             return standing >= 30
         }

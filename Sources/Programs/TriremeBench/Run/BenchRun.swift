@@ -27,9 +27,15 @@ package final class BenchRun {
     private(set) var children: [any ReplicaProcess] = []
     private(set) var pages: [BenchPage] = []
     private(set) var counters: [CountersReader] = []
+    private(set) var clients: ClientHosts = ClientHosts()
+    /// The pages that count replies.
+    var sources: [BenchPage] { options.load == nil ? pages : clients.pages }
+    private let inheritedIO: String? = getenv("TRIREME_IO").map { String(cString: $0) }
+    private(set) var clientFacts: [HostFacts] = []
     var killed: Set<Int> = []
     /// The replica that was made slow.
     var slowed: Int?
+    private(set) var wasInterrupted: Bool = false
     /// Of this machine, where the replicas are here.
     private(set) var facts = HostFacts()
     /// Number of the load that runs.
@@ -61,7 +67,8 @@ package final class BenchRun {
                 for line in HostTable(report.result.hosts).lines { Terminal.say(line) }
             }
             try report.write()
-            return report.agrees ? 0 : 1
+            return report.agrees && ([report.result] + report.sweep.map(\.result)).allSatisfy { $0.failedCommands == 0 }
+                ? 0 : 1
         } catch is Interrupted {
             Terminal.complain("trireme bench: interrupted; everything was ended and removed")
             return 130
@@ -81,6 +88,7 @@ package final class BenchRun {
             guard result.agrees else { throw CLIError("the replicas' states differ, so the figures mean nothing") }
             return result
         } catch is Interrupted {
+            wasInterrupted = true
             throw CLIError("interrupted; everything was ended and removed")
         }
     }
@@ -88,12 +96,14 @@ package final class BenchRun {
     func say(_ line: String) { if !options.isQuiet { Terminal.say(line) } }
 
     private func cleanUp() {
+        if let inheritedIO { setenv("TRIREME_IO", inheritedIO, 1) } else { unsetenv("TRIREME_IO") }
         endReplicas()
         hosts?.close()
         if let workspace { for id in options.devices.paths.indices { BenchDevices.erase(of: workspace.replica(id)) } }
         workspace?.remove()
     }
     func endReplicas() {
+        clients.close()
         for page in pages { page.phase = .stop }
         // They end by themselves when they see the phase; a signal would cut that short.
         children.end(signal: 0, patienceMilliseconds: 5_000)
@@ -157,6 +167,22 @@ package final class BenchRun {
     }
 
     private func start() throws {
+        if let load = options.load, load.hasTarget {
+            workspace = try BenchWorkspace(parent: nil, isDurable: false)
+            say("the cluster at \(load.order.addresses.joined(separator: ", ")), \(load.words)")
+        } else {
+            try startReplicas()
+        }
+        guard let load = options.load, let workspace else { return }
+        // A client would pass over its own replica while that is not ready.
+        try wait(seconds: 30, for: "the replicas to be ready") {
+            self.counters.allSatisfy { ReplicaReport($0.entries, isLive: true, isHung: false)?.readiness == .ready }
+        }
+        try clients.connect(load, workspace, firstPage: options.replicas)
+        clientFacts = try clients.start(load, in: self)
+    }
+
+    private func startReplicas() throws {
         let configuration = try configuration()
         cluster = configuration
         let workspace = try BenchWorkspace(
@@ -185,7 +211,9 @@ package final class BenchRun {
 
     private func startHere(_ configuration: Configuration, _ workspace: BenchWorkspace) throws {
         // A namespace has other interfaces than those that this process sees.
-        facts = HostFacts.here(interface: options.networkNamespaces == nil ? options.interface : nil)
+        facts = HostFacts.here(
+            interface: options.networkNamespaces == nil ? options.interface : nil,
+            log: options.durability == .disk ? options.devices.paths.first ?? workspace.directory : nil)
         var io = options.io
         if io == .automatic, let advice = ThreadsAdvice.here() {
             // Said once, not by each replica.
@@ -230,11 +258,7 @@ package final class BenchRun {
         }
         for difference in BenchHosts.differences(connected.facts) { Terminal.complain("trireme bench: \(difference)") }
         children = connected.replicas
-        let commands = options.payload.file?.bytes ?? []
-        for start in stride(from: 0, to: commands.count, by: HostRequest.pieceBytes) {
-            let piece = Data(commands[start...].prefix(HostRequest.pieceBytes))
-            _ = try askHosts("take the commands", seconds: 30) { _ in .commands(piece) }
-        }
+        try sendCommands(to: connected.replicas)
         #if Programs
             let file = ClusterFileText.json(configuration).text
             let key = options.encrypts ? KeyFile().text : nil
@@ -264,13 +288,17 @@ package final class BenchRun {
             commandMicroseconds: options.commandMicroseconds, isQuiet: options.isQuiet || options.hidesLog,
             readPath: options.readPercent > 0 ? options.readPath : nil, lanes: lanes, sessions: sessions(of: replica),
             payload: options.payload.kind, tasks: options.tasks, together: options.together,
-            usesExecutor: options.usesExecutor)
+            usesExecutor: options.usesExecutor, placement: options.profile?.words,
+            listen: options.load == nil ? nil : cluster.map { ClientHosts.address(of: $0.members[replica], in: $0) },
+            diskDelayMicroseconds: options.diskDelayMicroseconds)
     }
     func sessions(of replica: Int) -> Int? {
         options.sessions.map { ClientSessions.share(of: $0, lane: replica, lanes: lanes) }
     }
     /// Replicas with clients.
     var lanes: Int { options.oneLane ? 1 : options.replicas }
+    /// How many of ``sources`` share the load.
+    var senders: Int { options.load == nil ? lanes : clients.pages.count }
 
     // MARK: Waiting
 
@@ -326,6 +354,9 @@ package final class BenchRun {
     /// Sleeps, but not past a signal or the end of a replica.
     private func watch(milliseconds: Int) throws {
         if case .end = signals.wait(milliseconds: milliseconds) { throw Interrupted() }
+        if let host = clients.hosts.first(where: { !$0.isRunning }) {
+            throw CLIError("\(host.name) \(host.ending.trimmingPrefix(host.name + " "))")
+        }
         for replica in alive where !children[replica].isRunning {
             throw CLIError("\(children[replica].name) \(children[replica].ending)")
         }

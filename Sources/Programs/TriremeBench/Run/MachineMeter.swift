@@ -3,6 +3,7 @@
 package struct MachineUse: Codable, Sendable {
     package var processors = ProcessorUse()
     package var standstill = MachineStandstill()
+    var threads: [ThreadUse] = []
 
     /// Several machines as one: their processors together, and the one that stood still most.
     static func together(_ all: [MachineUse]) -> MachineUse {
@@ -24,11 +25,16 @@ package final class MachineMeter {
     private let processors = ProcessorTimes()
     private let standstill = StandstillMeter()
 
-    package init() {}
+    private let processes: [Int32]
+    private let threads: ThreadTimes
+
+    /// - Parameter processes: those whose threads it measures.
+    package init(processes: [Int32]) { (self.processes, threads) = (processes, ThreadTimes(of: processes)) }
 
     package func end() -> MachineUse {
         MachineUse(
             processors: ProcessorTimes().use(since: processors),
-            standstill: standstill?.end() ?? MachineStandstill())
+            standstill: standstill?.end() ?? MachineStandstill(),
+            threads: ThreadTimes(of: processes).use(since: threads))
     }
 }

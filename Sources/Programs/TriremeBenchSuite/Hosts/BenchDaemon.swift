@@ -1,17 +1,20 @@
-// `trireme bench-daemon`: runs one replica of a benchmark on its host for whoever holds the token, one run at a time.
 import CTrireme
 import FoundationEssentials
 import Glibc
 import Trireme
 import TriremeBench
 import TriremeCLISupport
+// `trireme bench-daemon`: runs one replica of a benchmark on its host for whoever holds the token, one run at a time.
+import TriremePlacement
 import TriremeTerminal
 
 package struct BenchDaemon {
     package var configuration: Configuration
     package var replica: Int
-    /// Everything that a run writes lies in it.
-    package var directory: String
+    /// Everything that a run writes lies in it; `nil` on a host that only runs clients.
+    package var directory: String?
+    /// For runs that name no placement.
+    package var profile: PlacementProfile?
     package var token: BenchToken
     /// Whoever connects and says nothing holds others up for so long.
     private static let patienceMilliseconds = 1_000
@@ -24,7 +27,7 @@ package struct BenchDaemon {
     package var readClusterFile: @Sendable (String) throws -> Configuration
 
     package init(
-        configuration: Configuration, replica: Int, directory: String, token: BenchToken,
+        configuration: Configuration, replica: Int, directory: String?, token: BenchToken,
         service: @escaping @Sendable (String, Labour) -> BenchService?,
         readClusterFile: @escaping @Sendable (String) throws -> Configuration
     ) {
@@ -51,8 +54,8 @@ package struct BenchDaemon {
         }
         // A daemon that a test started does not outlive it.
         if let parent, trm_end_with_parent(parent, SIGTERM) != 0 { return }
-        let lock = try DaemonDirectory(directory)
-        defer { lock.release() }
+        let lock = try directory.map(DaemonDirectory.init)
+        defer { lock?.release() }
         let listener = try address.listen()
         defer { close(listener) }
         isReady(address)
@@ -87,10 +90,12 @@ package struct BenchDaemon {
         return HostConnection(descriptor, peer: IPv4.description(UInt32(bigEndian: from.sin_addr.s_addr)))
     }
 
+    var interface: String { configuration.interface(of: replica).name }
+
     var greeting: HostGreeting {
         HostGreeting(
             build: BuildMark.own, clusterFile: BenchHosts.comparedText(configuration), replica: replica,
-            facts: HostFacts.here(interface: configuration.interface))
+            facts: HostFacts.here(interface: interface, log: devices.paths.first ?? directory))
     }
 }
 

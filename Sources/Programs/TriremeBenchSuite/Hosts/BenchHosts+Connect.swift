@@ -37,12 +37,12 @@ extension BenchHosts {
         return replicas
     }
 
-    /// The cluster file without the paths of secrets. Those depend on where a host keeps the file, and a run uses none of them.
+    /// Only the members have to be the same. A run brings its settings, so the daemons need no restart for others.
     static func comparedText(_ configuration: Configuration) -> String {
-        var compared = configuration
-        (compared.keyFile, compared.usersFile, compared.tls) = (nil, nil, nil)
-        BenchDevices().assign(in: &compared)
-        return ClusterFileText.json(compared).text
+        let members = configuration.members.map {
+            Configuration.Member(id: $0.id, address: $0.address, benchAddress: $0.benchAddress)
+        }
+        return ClusterFileText.json(Configuration(clusterID: configuration.clusterID, members: members)).text
     }
 
     /// Why a host cannot take part, in one sentence.

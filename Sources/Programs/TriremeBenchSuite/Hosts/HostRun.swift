@@ -44,7 +44,11 @@ final class HostRun {
         guard order.replica == daemon.replica else {
             throw CLIError("this host has replica \(daemon.replica), not \(order.replica)")
         }
-        let directory = try DaemonDirectory.makeRun(in: daemon.directory)
+        guard let parent = daemon.directory else {
+            throw CLIError("it only runs clients: start it with --config, --replica and --data")
+        }
+        var order = order
+        let directory = try DaemonDirectory.makeRun(in: parent)
         var opened: [Int32] = []
         var isWhole = false
         defer {
@@ -59,9 +63,12 @@ final class HostRun {
             try KeyFile(text: keyFile, path: BenchWorkspace.keyName).create(
                 at: "\(directory)/\(BenchWorkspace.keyName)")
         }
-        // The controller does not choose the device that this host writes to.
+        // The controller does not choose the device that this host writes to, nor know the name of its card.
         var sent = try ClusterFile.parse(clusterFile.utf8)
         daemon.devices.assign(in: &sent, first: daemon.replica)
+        sent.interface = daemon.configuration.interface
+        // A profile would override the poll time that the run wants to try.
+        if sent.pollMicroseconds == nil { order.placement = order.placement ?? daemon.profile?.words }
         try ClusterFileText.write(sent, to: file)
         configuration = try daemon.readClusterFile(file)
         if configuration.durability == .disk {

@@ -16,6 +16,8 @@ struct HostSession: ~Copyable {
     private let connection: HostConnection
     private let listener: Int32
     private var run: HostRun?
+    private var clients: LoadGroup?
+    private var clientChanges: WordChanges = WordChanges(words: BenchPage.wordCount)
     private var commands: Data = Data()
     private var meter: MachineMeter?
     /// Takes seconds, while the controller still wants to hear that this host is there.
@@ -50,7 +52,7 @@ struct HostSession: ~Copyable {
             }
             guard now - updatedAt >= Self.updateNanoseconds else { continue }
             updatedAt = now
-            try run?.update(connection)
+            try update()
             if let other = BenchDaemon.accept(listener, milliseconds: 0) {
                 try? other.send(
                     .refusal, Array("it is busy with a run of \(connection.peer): try again when that has ended".utf8))
@@ -59,7 +61,17 @@ struct HostSession: ~Copyable {
         return false
     }
 
+    private mutating func update() throws(CLIError) {
+        try run?.update(connection)
+        guard let clients else { return }
+        let news = clients.exchange()
+        try connection.send(changes: clientChanges.take(BenchPage.replicaWords) { clients.page[word: $0] }, .page)
+        if let news { try connection.send(news) }
+        if case .ended = news { self.clients = nil }
+    }
+
     private mutating func cleanUp() {
+        clients = nil
         // More than once, and a thread can be waited for only once.
         _ = work?.wait()
         work = nil
@@ -77,7 +89,12 @@ struct HostSession: ~Copyable {
     /// Returns whether the session goes on.
     private mutating func take(_ frame: HostConnection.Frame) throws(CLIError) -> Bool {
         switch frame.kind {
-        case .page: try run?.control(frame.body)
+        case .page:
+            try run?.control(frame.body)
+            if let page = clients?.page {
+                try WordChanges.apply(frame.body, to: BenchPage.controlWords) { page[word: $0] = $1 }
+                try update()
+            }
         case .ping where frame.body.count == 8:
             let mine = trm_monotonic_nanoseconds()
             try connection.send(.pong, frame.body + withUnsafeBytes(of: mine.littleEndian) { Array($0) })
@@ -112,17 +129,25 @@ struct HostSession: ~Copyable {
             run = try HostRun(daemon, order, clusterFile: clusterFile, keyFile: keyFile, commands: commands)
             commands = Data()
             return .done
+        case .load(let order):
+            guard run == nil else {
+                throw CLIError("it runs a replica of this run: give the clients a daemon of their own")
+            }
+            clients = try LoadGroup(
+                order, service: daemon.service(order.service, Labour()), commands: Array(commands),
+                page: LoadGroup.makePage())
+            return .loads(LoadGroup.facts(order))
         case .signal(let signal):
             run?.replica.send(signal)
             return nil
         case .beginMeasuring:
-            meter = MachineMeter()
+            meter = MachineMeter(processes: [run?.replica.processID ?? getpid()])
             return .done
         case .endMeasuring:
             guard let found = meter?.end() else { throw CLIError("nothing is being measured") }
             meter = nil
             // What the controller reads next is of this moment.
-            try run?.update(connection)
+            try update()
             return .machine(found)
         case .measureLimits(let batchBytes):
             guard let run else { throw CLIError("there was no replica whose limits could be measured") }
@@ -136,11 +161,13 @@ struct HostSession: ~Copyable {
         case .receiveNoMore:
             endReceiver()
             return .done
-        case .receive(let plan, let member):
+        case .receive(var plan, let member):
+            plan.interface = daemon.interface
             receiver = try MulticastReceiver.start(plan, member: member)
             return .done
-        case .send(let plan):
-            work = try HostWork {
+        case .send(var plan):
+            plan.interface = daemon.interface
+            work = try HostWork { [plan] in
                 let found = try MulticastLimit.measure(plan)
                 return .multicast(bytesPerSecond: found.bytesPerSecond, lost: found.lost)
             }

@@ -57,9 +57,10 @@ package final class RemoteReplica: HostedReplica, @unchecked Sendable {
     ///   - page: a new one, which becomes the copy.
     ///   - countersPath: where the copy of the counters will be.
     package init(
-        _ replica: Int, at address: HostPort, token: BenchToken, page: BenchPage, countersPath: String
+        _ replica: Int, kind: String = "host", at address: HostPort, token: BenchToken, page: BenchPage,
+        countersPath: String
     ) throws(CLIError) {
-        name = "host \(replica) (\(address))"
+        name = "\(kind) \(replica) (\(address))"
         self.page = page
         var error: Int32 = 0
         guard let memory = trm_shared_page_map(countersPath, CountersLayout.fileBytes, true, &error) else {
@@ -112,6 +113,7 @@ package final class RemoteReplica: HostedReplica, @unchecked Sendable {
     package func post(_ request: HostRequest) {
         state.withLock { state in
             if case .start = request { state.isRunning = true }
+            if case .load = request { state.isRunning = true }
             state.requests.append(request)
         }
     }

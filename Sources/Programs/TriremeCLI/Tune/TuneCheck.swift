@@ -19,14 +19,14 @@ struct TuneCheck: ParsableCommand {
     @OptionGroup var target: TuneTarget
 
     func run() throws {
-        let profile: Profile
-        do {
-            profile = try Profile.find(target.profile)
-        } catch {
+        let (profile, use): (Profile, TuneMachine.Use)
+        do { (profile, use) = (try Profile.find(target.profile), try target.machine.use()) } catch {
             throw fail("tune check", error, code: 2)
         }
-        let findings = HostSettings(root: target.root).check(profile)
-        for line in lines(findings) { Terminal.say(line) }
+        let findings = target.machine.settings(use).check(profile)
+        for line in lines(findings) + (findings.contains(where: \.setting.isOfDevices) ? use.hints : []) {
+            Terminal.say(line)
+        }
         // What no setting shows: a container's filter.
         if let advice = ThreadsAdvice.here() { Terminal.say(advice) }
         let unmet = findings.filter { !$0.isMet }

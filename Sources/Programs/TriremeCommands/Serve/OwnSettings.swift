@@ -7,6 +7,10 @@ struct OwnSettings: ParsableArguments, Sendable {
 
     @Option(help: ArgumentHelp("The TCP port for this replica's clients.", valueName: "port"))
     var respPort: UInt16?
+    @Option(
+        help: ArgumentHelp(
+            "An IPv4 or IPv6 address at which clients are served. Repeat it for several.", valueName: "address"))
+    var clientAddress: [String] = []
     @Option(help: ArgumentHelp("Where this replica serves its live page.", valueName: "address:port"))
     var adminAddress: String?
     @Option(help: ArgumentHelp("The network interface towards the other members.", valueName: "name"))
@@ -34,6 +38,7 @@ struct OwnSettings: ParsableArguments, Sendable {
     func apply(to configuration: inout Configuration, at place: Int) throws(TriremeError) {
         if let respPort { configuration.members[place].respPort = respPort }
         if let adminAddress { configuration.members[place].adminAddress = adminAddress }
+        if !clientAddress.isEmpty { configuration.members[place].clientAddresses = clientAddress }
         if let site { configuration.members[place].site = site }
         if let logDevice { configuration.members[place].logDevice = logDevice }
         if let interface { configuration.interface = interface }

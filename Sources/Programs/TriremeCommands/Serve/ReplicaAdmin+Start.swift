@@ -1,6 +1,7 @@
-// The admin server of `trireme serve`: there before the replica starts, so that a long start can be watched.
 import Trireme
 import TriremeAdmin
+// The admin server of `trireme serve`: there before the replica starts, so that a long start can be watched.
+import TriremePlacement
 import TriremeTerminal
 
 extension ReplicaAdmin {

@@ -1,7 +1,7 @@
-// Which member `trireme serve` runs, and with which cluster file: one that is named, fetched from a member, or kept in the data directory.
-import CTrireme
 import Glibc
 import Trireme
+// Which member `trireme serve` runs, and with which cluster file: one that is named, fetched from a member, or kept in the data directory.
+import TriremePlacement
 import TriremeRuntime
 import TriremeShards
 import TriremeTerminal
@@ -15,6 +15,8 @@ struct ServedMember: Sendable {
     /// Whether this start stores its file in the directory.
     private var keepsFile: Bool = false
     private var isFetched: Bool = false
+    /// The directory keeps this one, since a later start may have another profile.
+    private var withoutProfile: Configuration?
     private(set) var required: RequiredAccess?
 
     var entry: Configuration.Member { configuration.members[place] }
@@ -29,7 +31,8 @@ struct ServedMember: Sendable {
 
     private init(_ configuration: Configuration, id: Int, source: String) throws {
         guard let place = configuration.members.firstIndex(where: { $0.id == id }) else {
-            throw CLIError(
+            throw TriremeError(
+                .invalidConfiguration,
                 "--replica is \(id); the members in \(source) are \(configuration.memberIDs). For the first start of a member that was added, use the file that trireme member file prints"
             )
         }
@@ -94,6 +97,7 @@ struct ServedMember: Sendable {
         entry.respPort = entry.respPort ?? own.respPort
         entry.adminAddress = entry.adminAddress ?? own.adminAddress
         entry.site = entry.site ?? own.site
+        if entry.clientAddresses.isEmpty { entry.clientAddresses = own.clientAddresses }
         entry.disks = disks(entry.disks, otherwise: own.disks)
         entry.logDevice = entry.logDevice ?? own.logDevice
         configuration.members[place] = entry
@@ -152,7 +156,9 @@ struct ServedMember: Sendable {
     }
 
     /// What `trireme serve` sets in every cluster.
-    mutating func prepare(skipsLost: Bool) {
+    mutating func prepare(skipsLost: Bool, profile: PlacementProfile?) {
+        withoutProfile = configuration
+        configuration.adopt(profile: profile)
         configuration.skipsLostCommands = skipsLost
         configuration.alwaysRefusesOnDivergence = true
         // Whoever holds the level back wants a way back, and programs below level 7 lack version 3 of the key-value store.
@@ -174,7 +180,7 @@ struct ServedMember: Sendable {
     func keep(in directory: String) -> String? {
         Announcer.warn(required?.store())
         guard keepsFile else { return nil }
-        let text = ClusterFileText.json(configuration).text + "\n"
+        let text = ClusterFileText.json(withoutProfile ?? configuration).text + "\n"
         let isKept =
             Self.keptNumber(in: directory).write(Array("\(id)\n".utf8))
             && SmallFile(path: Self.keptFile(in: directory)).write(Array(text.utf8))
@@ -244,13 +250,8 @@ struct ServedMember: Sendable {
 
     /// The one that has this member's address.
     private mutating func takeOwnInterface() {
-        guard let address = try? HostName.onlyAddress(entry.address, "") else { return }
-        var found = trm_interface()
-        var message = [CChar](repeating: 0, count: 512)
-        guard trm_interface_find(IPv4.description(address), &found, &message, message.count) == 0 else { return }
-        configuration.interface = withUnsafeBytes(of: found.name) {
-            String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
-        }
+        let name = MemberInterface(named: "", address: entry.address).name
+        if !configuration.interface.isEmpty, name != entry.address { configuration.interface = name }
     }
 
     /// Another member's port. On a shared machine it is as far from that one as the members' numbers are apart.

@@ -74,17 +74,19 @@ struct ServedReplica: Sendable {
             try shard.incarnation.route(to: Replica(host, configuration, dataDirectory: directory))
         }
         defer { shard?.incarnation.stopRouting() }
-        let address = IPv4.description(host.board.report.members[id].address)
+        var addresses = try configuration.member(id)?.listeningAddresses().map { "\($0)" } ?? []
+        if addresses.isEmpty { addresses = [IPv4.description(host.board.report.members[id].address)] }
         // A host has one respPort, also where it is a witness of some shards.
         let port = shard != nil && host.isWitness ? nil : configuration.member(id)?.respPort
-        let server = try port.map { try listen(at: address, $0, for: host, figures) }
+        let server = try port.map { try listen(at: addresses, $0, for: host, figures) }
+        server?.onEachThread { [placement = host.placement] in placement.confineFrontEnd() }
         defer { if let server { blocking { await server.stop() } } }
         // The site gets the replica after its port is open, so a replica that waits for its port is not ready.
         site?.attach(host)
         let control = ReplicaControl(
             host, directory: directory, logger: logger, lead: shard.map { HostLead(file: $0.fileInForce) })
         site?.control.attach(control)
-        supervisor.serves(at: server.map { "\(address):\($0.port)" })
+        supervisor.serves(at: server.map { Self.words(addresses, $0.port) })
         var watch = AccessWatch(host, access, directory: directory)
         let store = StoreWatch(
             host, figures, server, mebibytes: configuration.storeMebibytes, directory: directory, logger: logger)
@@ -105,8 +107,12 @@ struct ServedReplica: Sendable {
         }
     }
 
+    private static func words(_ addresses: [String], _ port: Int) -> String {
+        addresses.map { IPAddress.join($0, port) }.joined(separator: ", ")
+    }
+
     private func listen(
-        at address: String, _ port: UInt16, for host: ReplicaHost, _ figures: [KeyValueFigures]
+        at addresses: [String], _ port: UInt16, for host: ReplicaHost, _ figures: [KeyValueFigures]
     ) throws -> RespServer {
         guard let clients = host.clients else { preconditionFailure("a replica without client ports") }
         var settings = RespConfiguration()
@@ -128,13 +134,17 @@ struct ServedReplica: Sendable {
         return try blocking { [settings] in
             do {
                 let server = try await RespServer(
-                    host: address, port: Int(port), provider: provider, configuration: settings, logger: logger)
+                    host: addresses[0], otherHosts: Array(addresses.dropFirst()), port: Int(port), provider: provider,
+                    configuration: settings, logger: logger)
                 settings.node?.arrive()
                 return server
             } catch {
+                let remedy =
+                    error is RespPortError || configuration.member(id)?.clientAddresses.isEmpty != false
+                    ? "free the port, or change respPort in \(source), or give --resp-port"
+                    : "name addresses of this machine in clientAddresses of \(source), or with --client-address"
                 throw TriremeError(
-                    .network,
-                    "RESP cannot listen at \(address):\(port): \(error); free the port, or change respPort in \(source), or give --resp-port",
+                    .network, "RESP cannot listen at \(Self.words(addresses, Int(port))): \(error); \(remedy)",
                     cause: error)
             }
         }

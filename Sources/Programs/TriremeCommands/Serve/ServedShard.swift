@@ -28,7 +28,7 @@ struct ServedShard: ReplicaSupervisor, Sendable {
                 let explained = (error as? TriremeError).map {
                     incarnation.part.explain($0).message.trimmingPrefix("shard \(id): ")
                 }
-                ends(failure: explained.map(String.init) ?? "\(error)")
+                ends(failure: explained.map(String.init) ?? "\(error)", cause: error)
             }
             incarnation.release()
         }
@@ -49,13 +49,15 @@ struct ServedShard: ReplicaSupervisor, Sendable {
     }
     func goesOn() -> Bool { host.runs(id) }
 
-    func ends(failure: String?) {
+    func ends(failure: String?) { ends(failure: failure, cause: nil) }
+
+    private func ends(failure: String?, cause: (any Error)?) {
         guard let failure, let before = host.supervisor[id], before.failure == nil else { return }
         if failure.hasSuffix(Advice.removed(ReplicaID(incarnation.part.member))) { host.site.leave(id) }
         site.note(failure: failure)
         if !before.isLeaving {
             host.logger.error("shard \(id) \(before.isStarting ? "cannot start" : "has ended"): \(failure.printable)")
         }
-        _ = incarnation.noteFailure(TriremeError(.stopped, failure))
+        _ = incarnation.noteFailure(TriremeError(.stopped, failure, cause: cause))
     }
 }

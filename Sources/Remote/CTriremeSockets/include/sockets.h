@@ -8,10 +8,13 @@
 #include <sys/eventfd.h>
 #include <sys/timerfd.h>
 
-/// Accepts a connection that does not block, and gives its peer in host order. Returns the descriptor, or -1 with errno.
-int trm_socket_accept(int listener, uint32_t *address, uint16_t *port);
+/// Accepts a connection that does not block, and gives its peer's socket address. Returns the descriptor, or -1 with errno.
+int trm_socket_accept(int listener, void *peer, uint32_t bytes);
 /// Sleeps until `bell` is readable, or `socket` is readable or, if asked for, writable. `socket` may be -1.
 void trm_socket_wait(int socket, bool wants_to_write, int bell, uint64_t nanoseconds);
+/// The same for an array of `struct pollfd`.
+void trm_sockets_wait(void *polls, uint32_t count, uint64_t nanoseconds);
+
 /// Names the calling thread, and blocks the signals that a program's own threads should get.
 void trm_socket_thread_begin(const char *name);
 

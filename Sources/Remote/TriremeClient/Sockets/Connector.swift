@@ -182,7 +182,7 @@ final class Connector {
         case .welcome(let found, let health, let clock, let members):
             try adopt(cluster: found)
             route.noteWelcome()
-            route.learn(members)
+            route.learn(reachable(members))
             guard health == .ready || !route.isChoosy else { throw .notReady }
             if link.cluster == nil { conversation.reviewReads() }
             (link.cluster, link.health) = (found, health)
@@ -197,8 +197,8 @@ final class Connector {
                 route.noteService()
                 (unserved, downtime) = (0, 0)
             }
-        case .members(let members) where link.cluster == nil: route.learn(hints: members)
-        case .members(let members): route.learn(members)
+        case .members(let members) where link.cluster == nil: route.learn(hints: reachable(members))
+        case .members(let members): route.learn(reachable(members))
         case .schemas(let found) where settings.asksForSchema: toldSchema = found.last
         case .schemas(let found): try schemas?.take(found)
         case .goodbye(let error):
@@ -215,6 +215,11 @@ final class Connector {
         default: return false
         }
         return true
+    }
+
+    private func reachable(_ members: [MemberAddress]) -> [MemberAddress] {
+        guard let translate = settings.addressForHosts else { return members }
+        return members.map { MemberAddress(id: $0.id, address: translate($0.address)) }
     }
 
     private func adopt(cluster found: ClusterID) throws(TriremeError) {
@@ -308,9 +313,9 @@ final class Connector {
     }
 
     /// `nil` during a pause or a lookup.
-    private func nextAddress() throws(TriremeError) -> (Endpoint, UInt32)? {
+    private func nextAddress() throws(TriremeError) -> (Endpoint, IPAddress)? {
         guard let endpoint = awaited?.endpoint ?? route.next(now: monotonicNanoseconds()) else { return nil }
-        if let address = IPv4.parse(endpoint.host) { return (endpoint, address) }
+        if let address = IPAddress(endpoint.host) { return (endpoint, address) }
         if lookups[endpoint.host] == nil { lookups[endpoint.host] = try NameLookup(endpoint.host, bell: bell) }
         guard let result = lookups[endpoint.host]?.result else {
             awaited = awaited ?? (endpoint, 0)

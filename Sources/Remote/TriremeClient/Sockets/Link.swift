@@ -22,12 +22,12 @@ final class Link {
     private var spans: (silent: UInt64, unready: UInt64, stalled: UInt64) = (0, 0, 0)
     private var seen: (received: Int, sent: Int, progress: Int) = (0, 0, 0)
 
-    init(to endpoint: Endpoint, at address: UInt32, tls: TLSSession?, _ settings: RemoteSettings, _ purpose: Purpose)
+    init(to endpoint: Endpoint, at address: IPAddress, tls: TLSSession?, _ settings: RemoteSettings, _ purpose: Purpose)
         throws(TriremeError)
     {
         (self.endpoint, isTyped) = (endpoint, settings.schema != nil || settings.asksForSchema)
         claimsRanges = settings.claimsRanges && purpose != .map
-        stream = SocketStream(descriptor: try makeSocket(), tls: tls)
+        stream = SocketStream(descriptor: try makeSocket(family: address.family), tls: tls)
         // A secret that was read from a file may end with its line.
         var secret = settings.renewedSecret?() ?? settings.secret ?? ""
         while secret.last?.isNewline == true { secret.removeLast() }
@@ -37,7 +37,7 @@ final class Link {
         )
         let descriptor = stream.descriptor
         guard
-            withSocketAddress(address, endpoint.port, { connect(descriptor, $0, $1) }) == 0 || errno == EINPROGRESS
+            address.withSocketAddress(port: endpoint.port, { connect(descriptor, $0, $1) }) == 0 || errno == EINPROGRESS
                 || errno == EINTR
         else {
             throw Self.error(.failed(errno: errno))

@@ -1,4 +1,5 @@
 // Keeps the directory in step with the members of one shard, and replaces those that the directory wants replaced (PROTOCOL §22).
+import TriremePlacement
 import TriremeRuntime
 
 /// The shard's own log decides who its members are. The directory adds which hosts they are.

@@ -143,7 +143,12 @@ package final class Steward: Sendable {
         let duties =
             directory.map { roster.duties(in: $0, links.configuration, replicas) }
             ?? roster.founding(links.configuration)
+        // A host of an earlier release leaves them out of each version that it writes.
+        let lacksClientAddresses =
+            directory?.layout.member(base.id)?.clientAddresses.isEmpty == true
+            && base.configuration.member(base.id)?.clientAddresses.isEmpty == false
         state.withLock { state in
+            if lacksClientAddresses { state.done.remove(.enrol) }
             for (duty, task) in state.running where duty.isLong && !duties.contains(duty) { task.cancel() }
             state.notes = state.notes.filter { note in duties.contains { $0.shard == note.key } }
             state.failures = state.failures.filter { duties.contains($0.key) }
@@ -211,9 +216,7 @@ package final class Steward: Sendable {
             let file = links.configuration
             let plan = try await awayFromTasks { [base] in
                 Result { () throws(TriremeError) in
-                    let part = try HostPlan(file, host: id, dataDirectory: base.dataDirectory).parts.first {
-                        $0.shard == shard
-                    }
+                    let part = try HostPlan.reserve(shard: shard, of: file, host: id, dataDirectory: base.dataDirectory)
                     try base.supervisor.list(part.map { [$0] } ?? [], of: file)
                     return part
                 }

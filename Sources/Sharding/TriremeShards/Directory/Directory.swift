@@ -185,11 +185,24 @@ extension Directory: WireRepresentable {
         let records: Records
     }
 
+    /// Releases before 0.4.0 refuse the setting `clientAddresses`, and skip a comment.
+    private static let clientsMark: String = "\n// clientAddresses "
+
     package var representation: Representation {
-        Representation(layout: ClusterFileText.json(layout).line, records: records)
+        var (plain, comments) = (layout, "")
+        for (place, host) in layout.members.enumerated() where !host.clientAddresses.isEmpty {
+            plain.members[place].clientAddresses = []
+            comments += "\(Self.clientsMark)\(host.id) \(host.clientAddresses.joined(separator: " "))"
+        }
+        return Representation(layout: ClusterFileText.json(plain).line + comments, records: records)
     }
     package init?(representation: Representation) {
-        guard let layout = try? ClusterFile.parse(representation.layout.utf8) else { return nil }
+        guard var layout = try? ClusterFile.parse(representation.layout.utf8) else { return nil }
+        for comment in representation.layout.split(separator: Self.clientsMark).dropFirst() {
+            let words = comment.split(separator: " ").map(String.init)
+            guard let place = layout.members.firstIndex(where: { "\($0.id)" == words.first }) else { return nil }
+            layout.members[place].clientAddresses = Array(words.dropFirst())
+        }
         (self.layout, records) = (layout, representation.records)
     }
 }

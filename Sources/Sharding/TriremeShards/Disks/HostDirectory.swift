@@ -1,7 +1,8 @@
-// The data directory of a host with shards. It decides which shard is formatted, which joins, and which starts as it is.
 import CTrireme
 import Glibc
 import Synchronization
+// The data directory of a host with shards. It decides which shard is formatted, which joins, and which starts as it is.
+import TriremePlacement
 import TriremeStorage
 
 /// Holds the directory's lock, and keeps its ``HostRecord``.
@@ -94,7 +95,7 @@ package final class HostDirectory: Sendable {
             throw TriremeError(
                 .dataDirectory,
                 "data directory \(directory): it is empty, and this host has run before. If its disk is not mounted, mount it. If the disk "
-                    + "was lost, or the host is new to this shard, start it once with --join")
+                    + "was lost, or the host is new to this shard, start it once with --join", cause: PassingCause())
         }
         return .open
     }
@@ -106,7 +107,8 @@ package final class HostDirectory: Sendable {
         guard record.withLock({ $0[part.shard]?.stage }) != .started else {
             throw TriremeError(
                 .dataDirectory,
-                "data directory \(part.directory): it is empty, and the shard has run here: mount its disk, or start it once with --join"
+                "data directory \(part.directory): it is empty, and the shard has run here: mount its disk, or start it once with --join",
+                cause: PassingCause()
             )
         }
         change { $0[part.shard]?.stage = .founding }
@@ -221,7 +223,8 @@ package final class HostDirectory: Sendable {
         guard mkdir(path, 0o700) == 0 || errno == EEXIST else {
             throw TriremeError(
                 .dataDirectory,
-                "data directory \(path): it cannot be made (\(String(cString: strerror(errno)))); its parent must be there and writable"
+                "data directory \(path): it cannot be made (\(String(cString: strerror(errno)))); its parent must be there and writable",
+                cause: PassingCause()
             )
         }
         guard hasRun(path) else { return }

@@ -1,5 +1,7 @@
-// Which shards one host runs, and with which directory, core and share of the host each does.
 import Logging
+// Which shards one host runs, and with which directory, core and share of the host each does.
+import Synchronization
+import TriremePlacement
 import TriremeRuntime
 
 package struct HostPlan: Sendable {
@@ -34,9 +36,25 @@ package struct HostPlan: Sendable {
     package let host: Int
     /// By rising shard. Empty for a host that only routes.
     package var parts: [Part]
+    package let machine: MachinePlan
+
+    private static let reserving: Mutex<Void> = Mutex(())
+
+    /// Plans a shard that is about to start, and keeps its CPUs. Two shards that arrive together would otherwise both get the best core.
+    package static func reserve(shard: Int, of whole: Configuration, host: Int, dataDirectory: String)
+        throws(TriremeError) -> Part?
+    {
+        try reserving.withLock { (_) throws(TriremeError) in
+            let part = try HostPlan(whole, host: host, dataDirectory: dataDirectory).parts.first { $0.shard == shard }
+            if let part { RunningShards[part.directory] = part.placement }
+            return part
+        }
+    }
 
     /// It changes nothing on the disks.
-    package init(_ whole: Configuration, host: Int, dataDirectory: String) throws(TriremeError) {
+    package init(_ whole: Configuration, host: Int, dataDirectory: String, _ files: KernelFiles = .here)
+        throws(TriremeError)
+    {
         try whole.validate()
         guard !whole.shards.isEmpty else {
             throw TriremeError(
@@ -53,24 +71,36 @@ package struct HostPlan: Sendable {
         let seats = shards.compactMap { $0.seat(of: host) }
         let devices = zip(seats, directories).map { DiskDevice(holding: $0.logDevice ?? $1) }
         let neighbours = Set(whole.neighbours(of: host))
-        let placements = try ShardPlacement(
-            whole.placement, processors: HostProcessor.here, quota: ContainerLimits.here.processors
-        ).place(
-            nodes: devices.map { whole.durability == .disk ? $0?.node() : nil }, firstCore: host,
-            reactorsOnMachine: whole.shards.flatMap(\.members).count { neighbours.contains($0.host) })
+        let links = zip(shards, seats).map {
+            MemberInterface(named: $0.interface ?? whole.interface, address: $1.address ?? own.address).name
+        }
+        let topology = Topology(files)
+        // The cpuset may have lost a CPU since it was kept for a shard whose start then failed.
+        let running = directories.map {
+            RunningShards[$0].flatMap { topology[$0.reactorCPU ?? -1]?.isAllowed == true ? $0 : nil }
+        }
+        let replicas = shards.indices.map {
+            PlacementPlanner.Replica(
+                card: NetworkCard(links[$0], files),
+                diskNode: whole.durability == .disk ? devices[$0]?.node(files) : nil,
+                running: running[$0])
+        }
+        let others = whole.shards.flatMap(\.members).count { neighbours.contains($0.host) } - shards.count
+        let machine = try PlacementPlanner(
+            topology, whole, replicas: replicas, otherReactors: others,
+            turn: PlacementPlanner.turn(of: host, replicas)
+        ).plan()
+        self.machine = machine
         parts = try shards.indices.map { (place) throws(TriremeError) in
             let shard = shards[place]
             var configuration = try whole.ofShard(shard.id)
-            let link = configuration.interface
             configuration.placement = .automatic
             configuration.share?.shardsOnHost = shards.count
-            configuration.share?.shardsOnLink = shards.count { $0.interface ?? whole.interface == link }
+            configuration.share?.shardsOnLink = links.count { $0 == links[place] }
             configuration.share?.shardsOnDisk = devices.count { $0 == devices[place] }
-            var placement = placements[place]
-            if let poll = whole.pollMicroseconds { placement.poll(forNanoseconds: UInt64(poll) * 1_000) }
             return Part(
                 shard: shard.id, member: seats[place].id, configuration: configuration, directory: directories[place],
-                placement: placement, refusal: disks.refusal(of: shard.id, at: directories[place]))
+                placement: machine.placements[place], refusal: disks.refusal(of: shard.id, at: directories[place]))
         }
     }
 }

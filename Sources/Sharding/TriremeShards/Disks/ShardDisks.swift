@@ -1,5 +1,6 @@
-// Where a host keeps the directories of its shards.
 import Glibc
+// Where a host keeps the directories of its shards.
+import TriremePlacement
 
 package struct ShardDisks {
     /// The disks, or the data directory where the host lists none.
@@ -64,7 +65,7 @@ package struct ShardDisks {
             return TriremeError(
                 .dataDirectory,
                 "\(disk), which is to hold \(Self.name(shard)), is not a directory. If its disk is not mounted, mount it. "
-                    + "Otherwise make the directory, or correct disks in the cluster file")
+                    + "Otherwise make the directory, or correct disks in the cluster file", cause: PassingCause())
         }
         guard let paths = found[shard], paths.count > 1 else { return nil }
         return TriremeError(

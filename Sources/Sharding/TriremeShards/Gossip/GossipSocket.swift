@@ -12,7 +12,7 @@ struct GossipSocket: Sendable {
         // A machine tells at once that a host's process has ended.
         var on: Int32 = 1
         setsockopt(descriptor, Int32(IPPROTO_IP), IP_RECVERR, &on, 4)
-        guard withSocketAddress(place.address, place.port, { bind(descriptor, $0, $1) }) == 0 else {
+        guard IPAddress(v4: place.address).withSocketAddress(port: place.port, { bind(descriptor, $0, $1) }) == 0 else {
             let reason = String(cString: strerror(errno))
             close(descriptor)
             throw TriremeError(
@@ -24,7 +24,7 @@ struct GossipSocket: Sendable {
     func send(_ datagram: [UInt8], to place: HostPort) {
         // A call may only report the error of an earlier datagram.
         for _ in 0..<3 {
-            let sent = withSocketAddress(place.address, place.port) {
+            let sent = IPAddress(v4: place.address).withSocketAddress(port: place.port) {
                 Int32(clamping: sendto(descriptor, datagram, datagram.count, 0, $0, $1))
             }
             guard sent < 0, errno != EAGAIN else { return }
