@@ -23,7 +23,7 @@ def slow(name: str, command: str, *needs: str) -> Stage:
     return Stage(name, command, Load.ALONE, needs, timeout_seconds=3 * HOUR)
 
 
-def engine_suites(folder: str, options: str, names: str, *needs: str) -> list[Stage]:
+def engine_suites(folder: str, options: str, names: str, *needs: str, skip: str = SWEEPS) -> list[Stage]:
     targets = " ".join(f"Trireme{name}Tests" for name in names.split())
     suites = f"{folder}/engine.xctest --testing-library swift-testing"
     return [
@@ -31,7 +31,7 @@ def engine_suites(folder: str, options: str, names: str, *needs: str) -> list[St
         Stage("build-engine", f"TRIREME_TEST_TARGETS='{targets}' Tools/build 'the suites of the engine' --product triremePackageTests {options}; "
               f"cp {folder}/triremePackageTests.xctest {folder}/engine.xctest", Load.COMPUTES, needs, timeout_seconds=HOUR),
         Stage("engine-parts", f"{suites} --filter '{ENGINE_PARTS}'", Load.WAITS, ("build-engine",), "engine suites"),
-        Stage("models", f"{suites} --filter '{MODELS}' --skip '{SWEEPS}'", Load.COMPUTES, ("build-engine",), "engine suites"),
+        Stage("models", f"{suites} --filter '{MODELS}' --skip '{skip}'", Load.COMPUTES, ("build-engine",), "engine suites"),
     ]
 
 
@@ -43,10 +43,10 @@ def small_cluster(folder: str) -> Stage:
 SHIM = Stage("shim", "make shim-plain", Load.ALONE, groups="engine")
 
 # `./run test engine` shares the small build of `./run bench`, which has no BoringSSL and no SwiftNIO. So it leaves out the tests of encryption.
-# It also leaves out the explorer's, which take two of its 15 minutes.
+# To end within 15 minutes, it also leaves out the explorer's, and the simulator's longest suites.
 ENGINE_ALONE: list[Stage] = [
     SHIM,
-    *engine_suites(".build/bench/release", SMALL, ENGINE_TARGETS),
+    *engine_suites(".build/bench/release", SMALL, ENGINE_TARGETS, skip=f"{SWEEPS}|MixTests|SearchTests|SwitchTests"),
     Stage("build", f"Tools/build 'the benchmark' --product trireme-bench {SMALL}", Load.COMPUTES, ("build-engine",), timeout_seconds=HOUR),
     small_cluster(".build/bench/release"),
 ]

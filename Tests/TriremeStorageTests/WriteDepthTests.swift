@@ -27,10 +27,11 @@ import TriremeStorage
             }
             if step > 2_000 { sum += ends.count }
         }
+        let travel = log.travelNanoseconds
         log.settle()
         let durable = log.durableIndex
         #expect(durable == 3_000)
-        return (Double(sum) / 1_000, log.travelNanoseconds)
+        return (Double(sum) / 1_000, travel)
     }
 
     @Test func aSlowDiskThatWorksOnManyWritesGetsMany() throws {
@@ -58,6 +59,15 @@ import TriremeStorage
             }
         }
         #expect(depth.travelNanoseconds == 0 && depth.opensAt(inFlight: 1) == .max)
+    }
+
+    @Test func aVolumeAtItsBandwidthGetsFewWrites() {
+        var depth = WriteDepth()
+        depth.noteEnded(begunAt: 0, isSmall: true, now: 1_000_000)
+        for step in 10..<100 as Range<UInt64> {
+            depth.noteEnded(begunAt: step * 400_000, isSmall: false, now: step * 400_000 + 9_000_000)
+        }
+        #expect(depth.travelNanoseconds == 0 && depth.opensAt(inFlight: 2) == .max)
     }
 
     @Test func aSerialDiskAndAFastOneGetFewLargeWrites() throws {

@@ -50,7 +50,8 @@ package struct WriteDepth {
         latency = min(loneLatency, Self.follow(latency, took))
         loneLatency = min(loneLatency, 2 * latency)
         if overlapped {
-            let isEarly = 4 * (now - endedAt) < 3 * latency
+            // A write that takes several latencies has waited for bandwidth, and more in flight would only wait longer.
+            let isEarly = 4 * (now - endedAt) < 3 * latency && took < 3 * latency
             credit =
                 isEarly
                 ? min(credit + Self.creditPerWrite, (Self.maximum - 1) * Self.creditPerWrite) : max(0, credit - 1)
