@@ -1,6 +1,7 @@
-// Runs an embedded host's replicas under its supervisor, from tasks.
 import Glibc
 import Synchronization
+// Runs an embedded host's replicas under its supervisor, from tasks.
+import TriremePlacement
 import TriremeServer
 
 final class LocalShards: HostRunner {
@@ -43,7 +44,7 @@ final class LocalShards: HostRunner {
     private static func open(_ start: HostStart) throws(TriremeError) -> ([HostPlan.Part], HostBase) {
         let file = start.configuration
         let present = try HostBase.configuration(from: file, host: start.id, dataDirectory: start.dataDirectory)
-        let plan = try HostPlan(present, host: start.id, dataDirectory: start.dataDirectory)
+        let plan = try HostPlan(present, host: start.id, dataDirectory: start.dataDirectory, isStarting: true)
         if start.format { try file.checkFounds(host: start.id) }
         let base = try HostBase(
             file, present, plan: plan, dataDirectory: start.dataDirectory, format: start.format, joins: start.joins,
@@ -51,6 +52,7 @@ final class LocalShards: HostRunner {
         ) {
             start.logger.warning("\($0)")
         }
+        plan.reserve()
         return (plan.parts, base)
     }
 
@@ -78,7 +80,7 @@ final class LocalShards: HostRunner {
         let file = present.withLock { $0 }
         return try await awayFromTasks { [self] in
             Result { () throws(TriremeError) in
-                let parts = try HostPlan(file, host: start.id, dataDirectory: start.dataDirectory).parts
+                let parts = try HostPlan.reserving(file, host: start.id, dataDirectory: start.dataDirectory).parts
                 try supervisor.list(parts.filter { supervisor[$0.shard] == nil }, of: file)
                 return parts
             }
@@ -145,6 +147,7 @@ final class LocalShards: HostRunner {
             incarnation.noteServing()
             return nil
         } catch {
+            RunningShards[part.directory] = nil
             _ = await awayFromTasks { noteFailure(part.explain(error)) }
             return part.explain(error)
         }

@@ -1,7 +1,8 @@
-// Which directory and share of the host each shard gets.
 import Foundation
 import Testing
 import Trireme
+// Which directory and share of the host each shard gets.
+import TriremePlacement
 import TriremeRuntime
 import TriremeShards
 
@@ -14,6 +15,27 @@ import TriremeShards
     }
     private func make(_ path: String) throws {
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
+    }
+
+    @Test func aReservationHoldsUntilItsHostStartsAgain() throws {
+        try inScratch { root in
+            var whole = Configuration(
+                clusterID: .random(), members: (0..<3).map { .init(id: $0, address: "10.0.0.\($0 + 1)") },
+                interface: "a")
+            whole.shards = Configuration.Shard.evenly(1, over: [0, 1, 2])
+            let part = try HostPlan.reserving(whole, host: 0, dataDirectory: root).parts[0]
+            defer { RunningShards[part.directory] = nil }
+            var moved = try #require(RunningShards[part.directory])
+            let topology = Topology(.here)
+            moved.reactorCPU =
+                (0..<1_024).first { $0 != part.placement.reactorCPU && topology[$0]?.isAllowed == true }
+                ?? part.placement.reactorCPU
+            RunningShards[part.directory] = moved
+            for (isStarting, expected) in [(false, moved), (true, part.placement)] {
+                let plan = try HostPlan(whole, host: 0, dataDirectory: root, isStarting: isStarting)
+                #expect(plan.parts[0].placement.reactorCPU == expected.reactorCPU)
+            }
+        }
     }
 
     @Test func shardsTakeTheDisksInTurnAndStayWhereTheyAre() throws {

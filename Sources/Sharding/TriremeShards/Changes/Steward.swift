@@ -216,7 +216,9 @@ package final class Steward: Sendable {
             let file = links.configuration
             let plan = try await awayFromTasks { [base] in
                 Result { () throws(TriremeError) in
-                    let part = try HostPlan.reserve(shard: shard, of: file, host: id, dataDirectory: base.dataDirectory)
+                    let part = try HostPlan.reserving(file, host: id, dataDirectory: base.dataDirectory).parts.first {
+                        $0.shard == shard
+                    }
                     try base.supervisor.list(part.map { [$0] } ?? [], of: file)
                     return part
                 }

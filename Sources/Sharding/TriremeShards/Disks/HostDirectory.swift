@@ -148,6 +148,8 @@ package final class HostDirectory: Sendable {
     package func discard(_ shard: Int) -> String? {
         guard let entry = record.withLock({ $0[shard] }) else { return nil }
         let directory = Self.directory(of: entry, in: path)
+        // A start that has failed still keeps its CPUs.
+        RunningShards[directory] = nil
         // A crash leaves no half of a replica's directory.
         let doomed = directory + ".removed"
         guard rename(directory, doomed) == 0 || errno == ENOENT, Self.removeTree(doomed) else {

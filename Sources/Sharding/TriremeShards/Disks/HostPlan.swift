@@ -38,21 +38,27 @@ package struct HostPlan: Sendable {
     package var parts: [Part]
     package let machine: MachinePlan
 
-    private static let reserving: Mutex<Void> = Mutex(())
+    private static let reservations: Mutex<Void> = Mutex(())
 
-    /// Plans a shard that is about to start, and keeps its CPUs. Two shards that arrive together would otherwise both get the best core.
-    package static func reserve(shard: Int, of whole: Configuration, host: Int, dataDirectory: String)
-        throws(TriremeError) -> Part?
+    /// Plans the shards that are about to start, and keeps their CPUs. Two shards that arrive together would otherwise both get the best core.
+    package static func reserving(_ whole: Configuration, host: Int, dataDirectory: String) throws(TriremeError)
+        -> HostPlan
     {
-        try reserving.withLock { (_) throws(TriremeError) in
-            let part = try HostPlan(whole, host: host, dataDirectory: dataDirectory).parts.first { $0.shard == shard }
-            if let part { RunningShards[part.directory] = part.placement }
-            return part
+        try reservations.withLock { (_) throws(TriremeError) in
+            let plan = try HostPlan(whole, host: host, dataDirectory: dataDirectory)
+            plan.reserve()
+            return plan
         }
     }
 
+    func reserve() { for part in parts { RunningShards[part.directory] = part.placement } }
+
     /// It changes nothing on the disks.
-    package init(_ whole: Configuration, host: Int, dataDirectory: String, _ files: KernelFiles = .here)
+    ///
+    /// - Parameter isStarting: no shard of this host runs, whatever an earlier host in this process has reserved.
+    package init(
+        _ whole: Configuration, host: Int, dataDirectory: String, isStarting: Bool = false, _ files: KernelFiles = .here
+    )
         throws(TriremeError)
     {
         try whole.validate()
@@ -77,7 +83,9 @@ package struct HostPlan: Sendable {
         let topology = Topology(files)
         // The cpuset may have lost a CPU since it was kept for a shard whose start then failed.
         let running = directories.map {
-            RunningShards[$0].flatMap { topology[$0.reactorCPU ?? -1]?.isAllowed == true ? $0 : nil }
+            RunningShards[$0].flatMap {
+                !isStarting && topology[$0.reactorCPU ?? -1].map { $0.isAllowed || $0.isIsolated } == true ? $0 : nil
+            }
         }
         let replicas = shards.indices.map {
             PlacementPlanner.Replica(
