@@ -20,6 +20,7 @@
 #   make bench-encryption [ARGS="…"]   throughput, CPU time and latency with encryption beside those without
 #   make bench-remote [ARGS="…"]    CPU time and latency of a client over TCP beside one in a thread
 #   make bench-instructions [ARGS="…"]   instructions, system calls and wake-ups of one lone command
+#   make bench-turns [ARGS="…"]          its turns, datagrams and writes, and the instructions that its client waits for
 #   make bench-check [ARGS=--record]     those counts, and the ones at full load, against the recorded ones (root)
 #   make bench-compression [ARGS="…"]  throughput with compression beside that without: on slow links (root), on the disk, of random bytes
 #   make bench-exchange [SECONDS=N] orders a second and latencies of Examples/Exchange
@@ -27,7 +28,7 @@
 #   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   a bare program of the same work beside Trireme, by turns
 
 .PHONY: bench-moves bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
-  bench-yardstick bench-shards bench-c bench-typed bench-exchange bench-encryption bench-remote bench-instructions bench-check bench-block-requests bench-compression
+  bench-yardstick bench-shards bench-c bench-typed bench-exchange bench-encryption bench-remote bench-instructions bench-turns bench-check bench-block-requests bench-compression
 bench-network: build
 	Benchmarks/network/$(if $(ARGS),run $(ARGS),conditions.py $(ROWS))
 
@@ -51,6 +52,9 @@ bench-remote: build
 
 bench-instructions: build
 	Benchmarks/compare/instructions $(ARGS)
+
+bench-turns: build
+	Benchmarks/compare/turns $(ARGS)
 
 bench-check: build
 	Benchmarks/compare/counts $(ARGS)

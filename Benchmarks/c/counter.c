@@ -1,5 +1,6 @@
 // A counter in C beside the same one in Swift (Tools/TriremeCAPIBench), C++ and Rust, in interleaved runs.
 // Each run is a process with three replicas in memory, and a client with commands of 64 bytes. Swift has the client in C.
+// The client has a thread of its own, unless it is an agent.
 //   counter DIRECTORY ROUNDS SECONDS     DIRECTORY has the programs counter-cpp and counter-rust
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,9 +12,10 @@
 
 int trireme_open_swift_counter(const trireme_options *options, trireme_replica **replica, trireme_error *error);
 
-enum { SWIFT, BY_INDEX, PACKED, CPP, RUST, VARIANTS };
+enum { SWIFT, BY_INDEX, PACKED, C_AGENT, CPP, RUST, CPP_AGENT, RUST_AGENT, VARIANTS };
 enum { MEMBERS = 3, AT_ONCE = 512, MOST_ROUNDS = 1000 };
-static const char *const names[VARIANTS] = {"Swift", "C, trireme_reply", "C, trireme_reply_packed", "C++", "Rust"};
+static const char *const names[VARIANTS] = {"Swift", "C, trireme_reply", "C, trireme_reply_packed", "C, agent", "C++", "Rust",
+                                            "C++, agent", "Rust, agent"};
 static trireme_error error = {.size = sizeof error};
 
 static void check(int result) {
@@ -97,6 +99,27 @@ static uint64_t load(trireme_client *client, double seconds) {
     return replies;
 }
 
+// The same load on the replica's thread. It submits about a batch whenever one can leave.
+static void work(void *replies, trireme_client *client, trireme_turn *turn) {
+    static const uint64_t commands[2 * AT_ONCE][8] = {[0 ... 2 * AT_ONCE - 1] = {1}};
+    static trireme_completion done[AT_ONCE] = {{.size = sizeof *done}};
+    const trireme_command first = {.size = sizeof first, .data = commands, .length = sizeof *commands};
+    for (size_t count; trireme_poll(client, done, AT_ONCE, 0, &count, NULL) == TRIREME_OK && count;)
+        for (size_t i = 0; i < count; i++) *(uint64_t *)replies += done[i].code == TRIREME_OK;
+    turn->wants_room = 1;
+    if (turn->has_room) trireme_submit_packed(client, &first, 2 * AT_ONCE, NULL, NULL);
+}
+
+static uint64_t load_by_agent(trireme_replica *replica, double seconds) {
+    uint64_t replies = 0;
+    trireme_agent *agent;
+    check(trireme_start_agent(replica, &(trireme_agent_options){.size = sizeof(trireme_agent_options), .work = work, .user = &replies, .outstanding = 1 << 20},
+                              &agent, &error));
+    usleep((useconds_t)(seconds * 1e6));
+    trireme_agent_free(agent);
+    return replies;
+}
+
 typedef struct { double rate, cpu_ns; } figures;
 
 static figures run_in_c(int variant, const char *json, const char *prefix, double seconds) {
@@ -116,7 +139,8 @@ static figures run_in_c(int variant, const char *json, const char *prefix, doubl
     check(trireme_attach(replicas[0], NULL, &client, &error));
 
     load(client, seconds / 3);
-    double wall = seconds_of(CLOCK_MONOTONIC), cpu = seconds_of(CLOCK_PROCESS_CPUTIME_ID), count = (double)load(client, seconds);
+    double wall = seconds_of(CLOCK_MONOTONIC), cpu = seconds_of(CLOCK_PROCESS_CPUTIME_ID);
+    double count = (double)(variant == C_AGENT ? load_by_agent(replicas[0], seconds) : load(client, seconds));
     figures result = {count / (seconds_of(CLOCK_MONOTONIC) - wall), (seconds_of(CLOCK_PROCESS_CPUTIME_ID) - cpu) * 1e9 / count};
     trireme_client_free(client);
     for (int id = 0; id < MEMBERS; id++) trireme_replica_free(replicas[id]);
@@ -132,14 +156,14 @@ static figures measure(int variant, const char *parent, double seconds) {
              "\"durability\": \"memory\", \"encryption\": \"off\", \"members\": [{\"id\": 0, \"address\": \"127.0.0.1\"},"
              "{\"id\": 1, \"address\": \"127.0.0.1\"}, {\"id\": 2, \"address\": \"127.0.0.1\"}]}", (unsigned)getpid(), ++run);
     snprintf(prefix, sizeof prefix, "%s/%u-", parent, run);
-    snprintf(program, sizeof program, "%s/counter-%s", parent, variant == CPP ? "cpp" : "rust");
+    snprintf(program, sizeof program, "%s/counter-%s", parent, variant == CPP || variant == CPP_AGENT ? "cpp" : "rust");
     snprintf(duration, sizeof duration, "%f", seconds);
     int ends[2], status;
     if (pipe(ends)) exit(2);
     pid_t child = fork();
     if (child == 0) {
         dup2(ends[1], STDOUT_FILENO);
-        if (variant >= CPP) exit(execl(program, program, json, prefix, duration, (char *)NULL));
+        if (variant >= CPP) exit(execl(program, program, json, prefix, duration, variant >= CPP_AGENT ? "agent" : "thread", (char *)NULL));
         figures own = run_in_c(variant, json, prefix, seconds);
         exit(printf("%f %f\n", own.rate, own.cpu_ns) < 0);
     }
@@ -177,13 +201,13 @@ int main(int argc, char **argv) {
             rates[variant][round] = result.rate;
             cpus[variant][round] = result.cpu_ns;
         }
-        for (int variant = 0; variant < VARIANTS; variant++) ratios[variant][round] = rates[variant][round] / rates[variant >= CPP ? BY_INDEX : SWIFT][round];
+        for (int variant = 0; variant < VARIANTS; variant++) ratios[variant][round] = rates[variant][round] / rates[variant >= C_AGENT ? BY_INDEX : SWIFT][round];
     }
     printf("%-24s %12s %18s   %s\n", "state machine", "commands/s", "CPU ns a command", "ratio (least to most)");
     for (int variant = 0; variant < VARIANTS; variant++) {
         double ratio = median(ratios[variant], rounds);
         printf("%-24s %12.0f %18.1f   %.3f (%.2f to %.2f) of %s\n", names[variant], median(rates[variant], rounds), median(cpus[variant], rounds), ratio,
-               ratios[variant][0], ratios[variant][rounds - 1], names[variant >= CPP ? BY_INDEX : SWIFT]);
+               ratios[variant][0], ratios[variant][rounds - 1], names[variant >= C_AGENT ? BY_INDEX : SWIFT]);
     }
     return 0;
 }

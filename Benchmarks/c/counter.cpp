@@ -1,5 +1,5 @@
 // One run of counter.c, with the state machine and the client in C++. It prints commands/s, and CPU nanoseconds a command.
-//   counter-cpp CLUSTER_JSON DIRECTORY SECONDS
+//   counter-cpp CLUSTER_JSON DIRECTORY SECONDS thread|agent
 #include <array>
 #include <ctime>
 #include <thread>
@@ -40,10 +40,24 @@ double load(trireme::client &client, double seconds) {
     return static_cast<double>(replies);
 }
 
+
+double load_by_agent(const trireme::replica &replica, double seconds) {
+    std::vector commands(1024, std::array<uint64_t, 8>{1});
+    uint64_t replies = 0;
+    {
+        auto agent = replica.start_agent({.outstanding = 1 << 20}, [&](trireme::turn &turn) {
+            turn.collect([&](const trireme::completion &done) { replies += done.code == TRIREME_OK; });
+            turn.wants_room = 1;
+            if (turn.has_room) static_cast<void>(turn.submit_packed(trireme::bytes_of(commands), sizeof commands[0], 0));
+        });
+        std::this_thread::sleep_for(std::chrono::duration<double>(seconds));
+    }
+    return static_cast<double>(replies);
+}
 }  // namespace
 
 int main(int argc, char **argv) {
-    if (argc != 4) return 2;
+    if (argc != 5) return 2;
     std::vector<trireme::replica> replicas;
     for (uint32_t id = 0; id < 3; id++) {
         replicas.emplace_back(trireme::options{.cluster_json = argv[1], .id = id, .directory = argv[2] + std::to_string(id), .format = true,
@@ -54,6 +68,7 @@ int main(int argc, char **argv) {
     auto client = replicas[0].attach();
     double seconds = std::atof(argv[3]);
     load(client, seconds / 3);
-    double wall = seconds_of(CLOCK_MONOTONIC), cpu = seconds_of(CLOCK_PROCESS_CPUTIME_ID), count = load(client, seconds);
+    double wall = seconds_of(CLOCK_MONOTONIC), cpu = seconds_of(CLOCK_PROCESS_CPUTIME_ID);
+    double count = std::string_view(argv[4]) == "agent" ? load_by_agent(replicas[0], seconds) : load(client, seconds);
     std::printf("%f %f\n", count / (seconds_of(CLOCK_MONOTONIC) - wall), (seconds_of(CLOCK_PROCESS_CPUTIME_ID) - cpu) * 1e9 / count);
 }

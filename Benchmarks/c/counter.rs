@@ -1,10 +1,10 @@
 //! One run of counter.c, with the state machine and the client in Rust. It prints commands/s, and CPU nanoseconds a command.
-//!   counter-rust CLUSTER_JSON DIRECTORY SECONDS
+//!   counter-rust CLUSTER_JSON DIRECTORY SECONDS thread|agent
 use std::io::Write;
 use std::os::raw::c_long;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use trireme::{Command, Connection, Failure, Options, Replica, SnapshotWriter, StateMachine};
+use trireme::{AgentOptions, Command, Connection, Failure, Options, Replica, SnapshotWriter, StateMachine};
 
 extern "C" {
     /// The process's CPU time, in microseconds.
@@ -50,6 +50,24 @@ fn load(connection: &mut Connection, span: Duration) -> Result<f64, Failure> {
     Ok(replies as f64)
 }
 
+fn load_by_agent(replica: &Replica, span: Duration) -> Result<f64, Failure> {
+    let commands: Vec<u8> = (0..1024 * 64).map(|place| u8::from(place % 64 == 0)).collect();
+    let ((sender, total), mut replies) = (std::sync::mpsc::channel(), 0);
+    let agent =
+        replica.view().start_agent(&AgentOptions { outstanding: 1 << 20, ..AgentOptions::default() }, move |mut turn| {
+            turn.collect(|done| replies += u64::from(done.value().is_ok()));
+            turn.want_room(true);
+            if turn.is_last() {
+                sender.send(replies).unwrap();
+            } else if turn.has_room() {
+                turn.send_packed(&commands, 64, 0).unwrap();
+            }
+        })?;
+    std::thread::sleep(span);
+    drop(agent);
+    Ok(total.recv()? as f64)
+}
+
 fn main() -> Result<(), Failure> {
     let words: Vec<String> = std::env::args().collect();
     let shared =
@@ -64,7 +82,7 @@ fn main() -> Result<(), Failure> {
     let (mut connection, span) = (replicas[0].view().attach()?, Duration::from_secs_f64(words[3].parse()?));
     load(&mut connection, span / 3)?;
     let (wall, cpu) = (Instant::now(), unsafe { clock() });
-    let count = load(&mut connection, span)?;
+    let count = if words[4] == "agent" { load_by_agent(&replicas[0], span) } else { load(&mut connection, span) }?;
     println!("{} {}", count / wall.elapsed().as_secs_f64(), (unsafe { clock() } - cpu) as f64 * 1e3 / count);
     Ok(())
 }

@@ -145,7 +145,7 @@ class Conditions:
             rates = megabits(*(Load(cluster, [origin]) for origin, cluster in enumerate(clusters)), seconds=self.seconds)
             return Row("two clusters into one port, queue of 150 KB", sum(rates), remark=" and ".join(f"{rate:.1f}" for rate in rates))
 
-    def lone_loss(self, what: str, kind: int) -> Row:
+    def lone_loss(self, what: str, kind: int, short_kind: int) -> Row:
         """Two voters, so that every loss matters. A fifth of the commands lose the message, so the 90th percentile is their median."""
         with Switch(2, self.link) as switch:
             cluster = self.cluster(switch, 2)
@@ -161,7 +161,8 @@ class Conditions:
                 return 1e6 * (time.perf_counter() - start)
 
             usual = statistics.median(microseconds() for _ in range(500))
-            switch.drop(f'iifname "p{origin if what == "batch" else 1 - origin}" {MULTICAST} {KIND} {kind} numgen inc mod 5 == 0')
+            switch.drop(*(f'iifname "p{origin if what == "batch" else 1 - origin}" {message} numgen inc mod 5 == 0'
+                          for message in (f"{MULTICAST} {KIND} {kind}", f"{KIND} {short_kind}")))
             slow = statistics.quantiles([microseconds() for _ in range(1500)], n=10)[-1]
             trip = cluster.status(origin)["members"][1 - origin].get("packetRoundTripNanoseconds", 0) / 1000
             return Row(f"a lone command's {what} is lost", None, remark=f"{slow - usual:.0f} µs more than {usual:.0f}; a round trip is {trip:.0f} µs")
@@ -180,7 +181,7 @@ ROWS: dict[str, Callable[[Conditions], Iterable[Row]]] = {
     "tcp": lambda c: (c.beside_tcp(queue) for queue in (40, 150, 1000)),
     "bbr": lambda c: (c.beside_tcp(queue, "bbr") for queue in (40, 1000)),
     "clusters": lambda c: [c.two_clusters()],
-    "lone": lambda c: (c.lone_loss(what, kind) for what, kind in (("batch", 1), ("cut", 17), ("vote", 16))),
+    "lone": lambda c: (c.lone_loss(*message) for message in (("batch", 1, 43), ("cut", 17, 43), ("vote", 16, 44))),
 }
 
 

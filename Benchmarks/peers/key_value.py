@@ -18,6 +18,7 @@ LOADS = [
     Load("unbatched", "durable, 50 connections, 1 write a request", in_flight=50),
     Load("batched", "durable, 50 connections, 128 writes a request", in_flight=50, batch=128),
     Load("latency", "durable, 1,000 writes/s", in_flight=50, rate=1000),
+    Load("latency", "durable, 8,000 writes/s", in_flight=50, rate=8000),
 ]
 KEYS_PER_CONNECTION = 1024
 WARMUP_SECONDS = 1

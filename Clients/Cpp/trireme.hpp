@@ -22,6 +22,7 @@
 #include <string>
 #include <string_view>
 #include <type_traits>
+#include <utility>
 #include <vector>
 
 namespace trireme {
@@ -599,6 +600,75 @@ private:
     std::vector<completion> completions_;
 };
 
+// ---- An agent: a client on the replica's own thread. ----
+
+// One call of an agent. It has the fields of trireme_turn, and no function that waits.
+class turn : public trireme_turn, private client {
+public:
+    explicit turn(trireme_client *borrowed) : trireme_turn{}, client(borrowed) {}
+    turn(const turn &) = delete;
+    turn &operator=(const turn &) = delete;
+    using client::native;
+    using client::read;
+    using client::submit;
+    using client::submit_packed;
+    // Hands each completion that has arrived to `take`, which may submit.
+    template <std::invocable<const completion &> Take> void collect(Take &&take) {
+        while (!unread_.empty() || !(unread_ = poll(timeout(0))).empty()) take(std::exchange(unread_, unread_.subspan(1)).front());
+    }
+
+private:
+    std::span<const completion> unread_{}; // They outlast an exception in `take`.
+};
+
+struct agent_options {
+    int descriptor = -1; // Leads to a call whenever it is readable.
+    uint32_t outstanding = 0, extra_copies = 0;
+};
+
+// Its destructor ends the agent, and waits for the last call.
+class [[nodiscard]] agent {
+public:
+    // `work` must never block. If it throws, the agent ends. It is destroyed on the replica's thread, after its last call.
+    template <std::invocable<turn &> Work> agent(trireme_replica *replica, const agent_options &settings, Work work) {
+        auto state = std::make_unique<box<Work>>(std::move(work));
+        auto raw = detail::sized<trireme_agent_options>();
+        raw.flags = settings.descriptor < 0 ? 0 : uint32_t{TRIREME_WATCH};
+        raw.work = box<Work>::call;
+        raw.user = state.get();
+        raw.descriptor = settings.descriptor;
+        raw.outstanding = settings.outstanding;
+        raw.extra_copies = settings.extra_copies;
+        trireme_agent *started;
+        detail::check(trireme_start_agent, replica, &raw, &started);
+        static_cast<void>(state.release());
+        handle_.reset(started);
+    }
+    // Asks for a call soon. Any thread.
+    void wake() const { detail::check(trireme_wake_agent, native()); }
+    trireme_agent *native() const noexcept { return handle_.get(); }
+
+private:
+    template <class Work> struct box {
+        explicit box(Work given) : work(std::move(given)) {}
+        static void call(void *user, trireme_client *borrowed, trireme_turn *raw) noexcept {
+            auto *self = static_cast<box *>(user);
+            const bool is_last = raw->is_last;
+            bool has_returned = detail::guarded("an agent", [&] {
+                if (!self->present) self->present.emplace(borrowed);
+                static_cast<trireme_turn &>(*self->present) = *raw;
+                self->work(*self->present);
+                *raw = *self->present;
+            });
+            if (!has_returned) raw->stops = 1;
+            if (is_last) delete self;
+        }
+        Work work;
+        std::optional<turn> present{};
+    };
+    std::unique_ptr<trireme_agent, detail::freeing<trireme_agent_free>> handle_;
+};
+
 // ---- Replicas and hosts. Any thread. ----
 
 struct backup_file {
@@ -628,6 +698,7 @@ public:
         detail::check(trireme_attach, native(), nullptr, &result);
         return client(result);
     }
+    template <std::invocable<turn &> Work> agent start_agent(const agent_options &settings, Work work) const { return {native(), settings, std::move(work)}; }
     trireme_backup_summary backup(const backup_file &file, timeout limit = forever) const {
         auto raw = file.native();
         auto summary = detail::sized<trireme_backup_summary>();

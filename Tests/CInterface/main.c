@@ -14,6 +14,7 @@ static const struct { const char *name; void (*run)(void); } tests[] = {
     {"values", test_values}, {"wrong-options", test_wrong_options}, {"attached-client", test_attached_client},
     {"sessions-and-timers", test_sessions_and_timers}, {"partitions", test_partitions}, {"snapshots", test_snapshots},
     {"holds", test_holds}, {"closing", test_closing}, {"members", test_members},
+    {"agent", test_agent},
     {"remote-client", test_remote_client}, {"failover", test_failover}, {"shards", test_shards}, {"one-shard", test_one_shard},
     {"ended-shard", test_ended_shard}, {"backup", test_backup}, {"recover", test_recover}, {"resync", test_resync},
     {"schema", test_schema},

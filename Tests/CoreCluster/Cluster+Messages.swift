@@ -5,6 +5,7 @@ extension Cluster {
     func carryOut(_ node: Node) {
         for i in 0..<node.effects.count {
             switch node.effects[i] {
+            case .countVote: preconditionFailure("these logs are on disks")
             case .append(let item):
                 node.log.append(.item(item))
                 say("\(node.id): append \(item.text(members))")

@@ -116,6 +116,21 @@ void requests_and_events() {
     CHECK(replica.metrics().find("\ntrireme_ready 1\n") != std::string::npos && replica.configuration().starts_with("{"));
 }
 
+void an_agent_ends_when_it_throws() {
+    trireme::replica replica(alone("agent"), make_journal);
+    await(replica);
+    std::string seen;
+    std::atomic<bool> has_ended = false;
+    auto agent = replica.start_agent({}, [&, unsent = std::make_unique<std::string>("a")](trireme::turn &turn) mutable {
+        if (unsent) CHECK(turn.submit(bytes_of(*unsent), 1) && turn.read({}, 2)), unsent.reset();
+        turn.collect([&](const trireme::completion &done) { seen += std::to_string(done.tag) + std::string(text_of(done.value())); });
+        if (turn.is_last) has_ended = true;
+        else if (seen.size() == 4) throw std::runtime_error("enough");
+    });
+    while (!has_ended) agent.wake(), std::this_thread::sleep_for(std::chrono::milliseconds(2));
+    CHECK(seen == "1a2a" && text_of(replica.attach().ask({})) == "a");
+}
+
 void backups() {
     trireme::backup_file file{.path = directory + "/backup"};
     std::optional<trireme::replica> replica(std::in_place, alone("old"), make_journal);
@@ -175,6 +190,7 @@ int main(int argc, char **argv) {
     CHECK(bytes_of(std::vector<uint64_t>(3)).size() == 24 && bytes_of(std::array<uint16_t, 3>{}).size() == 6);
     static_assert(!trireme::has_bytes<std::vector<std::string_view>> && !trireme::has_bytes<int *>);
     requests_and_events();
+    an_agent_ends_when_it_throws();
     backups();
     hosts_and_partitions();
     CHECK(alive == 0);

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Services in C, C++ and Rust, and clients in Python, all built outside the checkout against the installed library.
-#   Tests/EndToEnd/languages.sh [PART]...   c, cpp, rust, header, crate, sanitizer, clients, access, switched-off; by default all
+#   Tests/EndToEnd/languages.sh [PART]...   c, cpp, rust, gateway, header, crate, sanitizer, clients, access, switched-off; by default all
 # INSTALLED=PREFIX tests the library there, instead of installing one. NO_NAMESPACES=1 switches a host off with SIGSTOP, as without root.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 HERE=$(cd "$(dirname "$0")" && pwd)
-[ $# != 0 ] || set -- c cpp rust header crate sanitizer clients access switched-off
+[ $# != 0 ] || set -- c cpp rust gateway header crate sanitizer clients access switched-off
 PATH=$PATH:${CARGO_HOME:-${HOME:-/root}/.cargo}/bin
 cd "$WORK"
 
@@ -25,7 +25,7 @@ CHILDREN+=($!)
 {
     cc -O2 -Wall -Wextra -Werror C/counter.c "${FLAGS[@]}" -o c \
         && cc -g -fsanitize=address,undefined -fno-sanitize-recover=all C/counter.c "${FLAGS[@]}" -o sanitizer \
-        && cmake -S Cpp -B Cpp/build -DCMAKE_PREFIX_PATH="$LIBRARY" && cmake --build Cpp/build && cp Cpp/build/counter cpp \
+        && cmake -S Cpp -B Cpp/build -DCMAKE_PREFIX_PATH="$LIBRARY" && cmake --build Cpp/build && cp Cpp/build/counter cpp && cp Cpp/build/gateway . \
         && (cd Rust && cargo build --quiet --offline --target-dir target) && cp Rust/target/debug/counter rust
 } >build.log 2>&1 || die "languages: an example does not build"
 wait "$INSTALLING" || die "languages: pip does not install the Python package"
@@ -161,6 +161,13 @@ for part; do
         c | cpp | rust)
             kill_under "$part" blocking asyncio
             say "languages: the $part example lost a replica under each Python client, and every command executed once"
+            ;;
+        gateway)
+            cluster gateway lo ', "refuseAfterMilliseconds": 60000' 127.0.0.1 127.0.0.1 127.0.0.1
+            start_all gateway
+            "${PYTHON[@]}" "$ROOT/Tests/Python/orders.py" "${ADDRESSES[@]}" 2>python.log || die "languages: a gateway's report is wrong or missing"
+            stop_all
+            say "languages: three gateways answered orders on their replicas' threads"
             ;;
         header)
             header

@@ -39,12 +39,9 @@ private struct Stalling: StateMachine, ~Copyable {
         let host = try ReplicaHost.start(
             configuration, replica: 0, dataDirectory: directory + "/data", format: true,
             machine: StateMachines(Stalling(page: page)),
-            load: { pool in
-                LoadGateway(
-                    page: page, source: CounterSource(lane: 0, commandBytes: 64), plan: LoadPlan(),
-                    payloadBytes: pool.payloadBytes)
-            }, countersPath: nil)
+            countersPath: nil)
         defer { host.stop() }
+        try AgentLoad(page: page, source: CounterSource(lane: 0, commandBytes: 64), plan: LoadPlan()).start(at: host)
         page.commandsPerSecond = rate ?? 0
         page.startNanoseconds = clock()
         page.load = 1

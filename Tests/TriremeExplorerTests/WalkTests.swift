@@ -27,7 +27,7 @@ import TriremeExplorer
         #expect(WalkSearch.run(firstSeed: 7, walks: 6).counts == WalkSearch.run(firstSeed: 7, walks: 6, jobs: 2).counts)
     }
 
-    @Test(arguments: [1, UInt64.max - 29_999]) func consecutiveSeedsHaveEveryCombination(first: UInt64) {
+    @Test(arguments: [1, UInt64.max - 39_999]) func consecutiveSeedsHaveEveryCombination(first: UInt64) {
         let forms = (0..<UInt64(Mechanism.combinations)).map { seed in
             // The options without their numbers, but for that of the replicas.
             let words = ExplorerCommand.arguments(Mechanism.bounds(seed: first + seed)).replacing(

@@ -26,9 +26,10 @@ import TriremeSimulator
     @Test func slowLinksPaceTheSenders() throws {
         let count = try #require(Situations.ofChanges.first { $0.0 == "paced turns" }).1
         #expect(
-            (1...40).contains {
-                World(Mix.combined.scenario(seed: $0), factory: EngineParticipant.maker()).run().situations[
-                    keyPath: count] > 0
+            (1...1_000).lazy.map { Mix.combined.scenario(seed: $0) }.contains {
+                !$0.linkRates.isEmpty
+                    && World($0, factory: EngineParticipant.maker()).run().situations[
+                        keyPath: count] > 0
             })
     }
 

@@ -10,7 +10,9 @@ import TriremeSimulator
 
     @Test func subscribersGetOneOrderThroughFaultsAndWrongClocks() {
         var situations = Situations()
-        for seed in [14, 16, 36] as [UInt64] {
+        // Some situations are rare, and each change of the engine moves them to other seeds.
+        for seed in [14, 16, 36] + Array(4...100) as [UInt64]
+        where Situations.ofShards.contains(where: { situations[keyPath: $0.1] == 0 }) || situations.installs == 0 {
             let result = run(seed)
             #expect(result.violation == nil)
             situations.add(result.situations)

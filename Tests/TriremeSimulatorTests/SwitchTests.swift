@@ -252,19 +252,24 @@ import TriremeTransport
         #expect(cluster.run(seconds: 4) { cluster.counters(of: 2).snapshotsInstalled > 0 })
     }
 
-    @Test(arguments: [DatagramKind.fragment, .propose, .status]) func aLoneLossCostsTwoRoundTrips(kind: DatagramKind)
+    /// A batch of 1,000 bytes is too large for the short way, on which batch and cut share a datagram.
+    @Test(arguments: [
+        ([DatagramKind.fragment], 1_000), ([.propose], 1_000), ([.status], 1_000), ([.loneBatch], 64), ([.propose], 64),
+        ([.shortVote], 64), ([.loneBatch, .propose, .shortVote], 64),
+    ])
+    func aLoneLossCostsTwoRoundTrips(kinds: [DatagramKind], bytes: Int)
         throws
     {
         let cluster = try SwitchedCluster(links(1e4, 1e4, 1e4, 1e4, 1e4), delayNanoseconds: 25_000)
         for origin in 0..<5 {
             var usual: UInt64 = 0
             for _ in 0..<30 {
-                usual = try #require(cluster.latency(at: origin, payloadBytes: 64))
+                usual = try #require(cluster.latency(at: origin, payloadBytes: bytes))
                 cluster.run(seconds: 0.0023)
             }
             let end = cluster.now + usual
-            cluster.drop { [unowned cluster] found, _, _ in found == kind && cluster.now < end }
-            let slow = try #require(cluster.latency(at: origin, payloadBytes: 64))
+            cluster.drop { [unowned cluster] found, _, _ in kinds.contains(found) && cluster.now < end }
+            let slow = try #require(cluster.latency(at: origin, payloadBytes: bytes))
             #expect((usual + 20_000...usual + 2 * 50_000 + 200_000).contains(slow), "at replica \(origin)")
         }
     }

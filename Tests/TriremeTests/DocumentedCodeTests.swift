@@ -23,6 +23,7 @@ import Testing
         ("docs/coding/new-versions.md", "EmbeddingExamples Schema/ChangeExamples"),
         ("docs/coding/clients.md", "EmbeddingExamples Remote/RemoteExamples"),
         ("docs/coding/raw-layer.md", "RawLayerExamples ReadingExamples SessionExamples"),
+        ("docs/coding/agents.md", "AgentTests"),
         ("docs/coding/reads.md", "ReadingExamples"), ("docs/coding/sessions.md", "SessionExamples"),
         ("docs/coding/events.md", "Feeds/FeedExamples"),
         ("docs/coding/sharding.md", "Shards/ShardExamples Shards/DirectoryExamples Remote/RemoteExamples"),

@@ -64,7 +64,7 @@ struct FaultTests {
             "direct_stat", "zero_open", "zero_write", "zero_sync", "lock_open", "lock_take",
             "directory_open", "directory_sync", "file_sync", "file_read", "file_write", "free_bytes", "page_open",
             "page_stat", "page_grow", "page_map", "socket", "socket_option", "socket_bind", "interface_list",
-            "event_create", "event_signal", "event_drain", "region_map", "region_populate", "thread_create",
+            "event_create", "event_signal", "region_map", "region_populate", "thread_create",
         ] {
             #expect(visits[Int(trm_site_find(name))] > 0, "\(name) is not visited")
         }

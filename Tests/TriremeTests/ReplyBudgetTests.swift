@@ -116,7 +116,7 @@ extension Client {
         let (replies, errors) = client.endings()
         #expect(
             (31...35).contains(replies.count) && errors == Array(repeating: .replyDropped, count: 200 - replies.count))
-        try await waitUntil { replica.host.clients?.budget?.chargedBytes == 0 }
+        try await waitUntil { replica.host.clients.budget?.chargedBytes == 0 }
         var (taken, lost) = (0, 0)
         while taken < 100 {
             taken += try client.submit(100 - taken)
@@ -134,7 +134,7 @@ extension Client {
     @Test(arguments: executions)
     func readsThatMustPrecedeACommandStayWithinTheBudget(execution: Configuration.Execution) async throws {
         let replica = try await start(execution)
-        let gateway = try #require(replica.host.clients)
+        let gateway = replica.host.clients
         var client = Client(
             port: try #require(gateway.makePort(capacity: 200)), capacity: 200, largestCommandBytes: 1_000)
         let query = Fountain.request()
@@ -157,7 +157,7 @@ extension Client {
             _ = try? client.submit(1)
             _ = try await replica.submit(Fountain.request(16))
         }
-        let (charged, outstanding) = (replica.host.clients?.budget?.chargedBytes ?? 0, client.outstanding)
+        let (charged, outstanding) = (replica.host.clients.budget?.chargedBytes ?? 0, client.outstanding)
         #expect(charged < 12 << 20 && outstanding > 20)
     }
 

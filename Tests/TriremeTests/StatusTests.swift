@@ -72,7 +72,7 @@ import TriremeRuntime
         let error = #expect(throws: TriremeError.self) {
             _ = try ReplicaHost.start(
                 configuration, replica: 0, dataDirectory: second.directory, format: true,
-                machine: StateMachines(Ledger()), load: nil, countersPath: nil, goesOn: { _ in false })
+                machine: StateMachines(Ledger()), countersPath: nil, goesOn: { _ in false })
         }
         #expect(error?.code == .stopped, "\(String(describing: error))")
     }
@@ -92,7 +92,7 @@ import TriremeRuntime
         let error = #expect(throws: TriremeError.self) {
             _ = try ReplicaHost.start(
                 cluster.configuration, replica: 0, dataDirectory: path, format: false,
-                machine: StateMachines(Slow()), load: nil, countersPath: path + "/counters",
+                machine: StateMachines(Slow()), countersPath: path + "/counters",
                 goesOn: { _ in
                     asked.withLock { $0 += 1 }
                     return false

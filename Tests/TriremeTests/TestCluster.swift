@@ -61,7 +61,7 @@ final class TestCluster {
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
         bare[id] = try ReplicaHost.start(
             configuration, replica: id, dataDirectory: "\(directory)/\(id)", format: format,
-            machine: StateMachines(Ledger()), load: nil, countersPath: "\(directory)/\(id)/counters",
+            machine: StateMachines(Ledger()), countersPath: "\(directory)/\(id)/counters",
             replicasHere: configuration.members.count)
         return bare[id]!
     }

@@ -51,6 +51,8 @@ package struct Bounds: Sendable {
     package let hasReads: Bool
     /// Whether members, roles and quorums may change in a walk or a replay (PROTOCOL §10). An exhaustive search has no such choice.
     package let hasChanges: Bool
+    /// Whether a short vote precedes each status that has votes (PROTOCOL §4, lone batches). Either may be lost.
+    package var hasShortVotes: Bool = false
 
     /// - Parameter options: as ``options``; needed where sizes do not say the quorums.
     package init(

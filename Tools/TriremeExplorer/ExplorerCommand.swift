@@ -5,10 +5,11 @@ package enum ExplorerCommand {
     /// The command that says these bounds, without the program's name.
     package static func arguments(_ bounds: Bounds) -> String {
         let counts = counts(bounds).map { " --\($0.name) \($0.count)" }.joined()
+        let short = bounds.hasShortVotes ? " --short-votes" : ""
         return "explore \(bounds.options)\(counts)" + (bounds.rounds == .classic ? "" : " --ordering \(bounds.rounds)")
             + (bounds.announced == 0 ? "" : " --announce \(bounds.announced)") + (bounds.isGathered ? " --gather" : "")
             + (bounds.isLate ? " --late" : "") + (bounds.hasReads ? " --reads" : "")
-            + (bounds.hasChanges ? " --changes" : "")
+            + (bounds.hasChanges ? " --changes" : "") + short
     }
     /// The three usual counts, and the others where they are not 0.
     private static func counts(_ bounds: Bounds) -> [(name: String, count: Int)] {

@@ -63,6 +63,9 @@ struct Explore: ParsableCommand {
     var announce = 0
     @Flag(help: "The sequencer passes votes on to the others, as where there are many members.")
     var gather = false
+
+    @Flag(help: "Votes also travel without a status, as for lone batches.")
+    var shortVotes: Bool = false
     @Flag(help: "Questions and their answers may be late too; otherwise they arrive at once.")
     var late = false
     @Flag(help: "With --replay: the path may have reads, as those of random walks do.")
@@ -102,6 +105,7 @@ struct Explore: ParsableCommand {
             candidacies - 1, batches - 1, crashes, losses, replacements, evictions, freezes, snapshots, announce,
         ]
         return counts.contains { $0 != 0 } || replicas != nil || !quorums.isEmpty || ordering != "classic" || gather
+            || shortVotes
             || late
     }
 
@@ -139,12 +143,14 @@ struct Explore: ParsableCommand {
             throw CLIError("\(members) replicas; 1 to \(Bounds.mostMembers) can be explored")
         }
         let system = asked ?? .sizes(Configuration.defaultQuorums(members: members))
-        return try Bounds(
+        var bounds = try Bounds(
             quorums: try system.quorums(members: members, allowSingleCopy: true), candidacies: candidacies,
             crashes: crashes, batches: batches, rounds: Bounds.Rounds(rawValue: ordering) ?? .classic,
             announced: announce, losses: losses, replacements: replacements, snapshots: snapshots, freezes: freezes,
             evictions: evictions, isGathered: gather, isLate: late, hasReads: reads, hasChanges: changes,
             options: quorums.form)
+        bounds.hasShortVotes = shortVotes
+        return bounds
     }
 }
 

@@ -139,7 +139,7 @@ impl Interrupter {
 /// A client without a thread and without copies. Poll a remote one even while it is idle, or give it to a [`Client`](crate::Client).
 pub struct Connection {
     handle: Arc<Handle>,
-    completions: Vec<Completion>,
+    pub(crate) completions: Vec<Completion>,
 }
 // SAFETY: the completions point into the client, which moves with them.
 unsafe impl Send for Connection {}
@@ -154,8 +154,12 @@ impl Connection {
     pub(crate) fn make(call: impl FnOnce(*mut *mut trireme_client, *mut trireme_error) -> c_int) -> Result<Self, Error> {
         let mut client = ptr::null_mut();
         checked(|error| call(&mut client, error))?;
+        Ok(Self::around(client))
+    }
+
+    pub(crate) fn around(client: *mut trireme_client) -> Self {
         let empty = trireme_completion { size: size_of::<trireme_completion>(), ..Default::default() };
-        Ok(Self { handle: Arc::new(Handle(client)), completions: (0..512).map(|_| Completion(empty)).collect() })
+        Self { handle: Arc::new(Handle(client)), completions: (0..512).map(|_| Completion(empty)).collect() }
     }
 
     /// Takes requests with their tags from the first on, and never waits. Each taken tag comes back once from [`poll`](Self::poll).
@@ -187,7 +191,7 @@ impl Connection {
             trireme_submit_packed(self.handle.0, &first, commands.len() / length, taken, error)
         })
     }
-    fn taking(call: impl FnOnce(*mut usize, *mut trireme_error) -> c_int) -> Result<usize, Error> {
+    pub(crate) fn taking(call: impl FnOnce(*mut usize, *mut trireme_error) -> c_int) -> Result<usize, Error> {
         let mut taken = 0;
         let result = checked(|error| match call(&mut taken, error) {
             TRIREME_OVERLOADED => TRIREME_OK,

@@ -5,6 +5,7 @@
 
 #[macro_use]
 mod declare;
+mod agent;
 mod backup;
 mod callbacks;
 mod client;
@@ -23,6 +24,7 @@ mod request;
 pub mod sys;
 mod termination;
 
+pub use agent::{Agent, AgentOptions, Turn};
 pub use backup::{recover, restore, verify_backup, BackupFile, BackupSummary};
 pub use client::{Client, Reply};
 pub use connection::{Completion, ConnectOptions, Connection, Interrupter, Start};

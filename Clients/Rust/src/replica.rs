@@ -1,4 +1,5 @@
 //! Replicas and hosts. The library lets any thread call them, and their pointers are valid until they are dropped.
+use crate::agent::{Agent, AgentOptions, Turn};
 use crate::backup::{BackupFile, BackupSummary};
 use crate::connection::{ConnectOptions, Connection};
 use crate::error::{checked, milliseconds, size_of, text, Error, Strings};
@@ -58,6 +59,11 @@ impl ReplicaView<'_> {
     /// A connection within this process. It does not retry, and may outlive the replica.
     pub fn attach(&self) -> Result<Connection, Error> {
         Connection::make(|client, error| unsafe { trireme_attach(self.0, ptr::null(), client, error) })
+    }
+    /// Runs a client on the replica's own thread. `work` is called in each turn before a batch is sealed, and again when outcomes have come.
+    /// It must never block. If it panics, the agent ends.
+    pub fn start_agent(&self, options: &AgentOptions, work: impl FnMut(Turn) + Send + 'static) -> Result<Agent, Error> {
+        Agent::start(self.0, options, work)
     }
     /// Writes a new file with every command that was acknowledged before the call.
     pub fn backup(&self, file: &BackupFile, timeout: Option<Duration>) -> Result<BackupSummary, Error> {

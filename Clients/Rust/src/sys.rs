@@ -2,9 +2,10 @@
 #![allow(non_camel_case_types, missing_docs)]
 use std::os::raw::{c_char, c_int, c_void};
 
-opaque!(trireme_effects, trireme_writer, trireme_replica, trireme_client, trireme_schema, trireme_host);
+opaque!(trireme_effects, trireme_writer, trireme_replica, trireme_client, trireme_schema, trireme_host, trireme_agent);
 
 constants! {
+    TRIREME_WATCH: u32 = 1;
     TRIREME_OK: c_int = 0;
     TRIREME_INVALID_ARGUMENT: c_int = 1;
     TRIREME_INVALID_CONFIGURATION: c_int = 2;
@@ -139,6 +140,14 @@ structs! {
     }
     trireme_hold { size: u32, feed: u32, position: trireme_position, bound_bytes: u64, name: [c_char; 72] }
     trireme_attach_options { size: u32, outstanding: u32, extra_copies: u32, reserved: u32 }
+    trireme_turn {
+        size: u32, is_readable: u32, has_room: u32, is_last: u32, now_ns: u64, call_at_ns: u64, wants_room: u32, watches_descriptor: u32,
+        stops: u32, reserved: u32,
+    }
+    trireme_agent_options {
+        size: u32, flags: u32, work: Option<unsafe extern "C" fn(*mut c_void, *mut trireme_client, *mut trireme_turn)>, user: *mut c_void,
+        descriptor: i32, outstanding: u32, extra_copies: u32, reserved: u32,
+    }
     trireme_connect_options {
         size: u32, outstanding: u32, addresses: *const c_char, user: *const c_char, secret: *const c_char,
         tls_authority: *const c_char, tls_certificate: *const c_char, tls_private_key: *const c_char, flags: u32,
@@ -232,6 +241,11 @@ functions! {
     trireme_wait_connected(client: *mut trireme_client, timeout_ms: i32, error: *mut trireme_error) -> c_int;
     trireme_close(client: *mut trireme_client, timeout_ms: i32, error: *mut trireme_error) -> c_int;
     trireme_client_free(client: *mut trireme_client);
+    trireme_start_agent(
+        replica: *mut trireme_replica, options: *const trireme_agent_options, agent: *mut *mut trireme_agent, error: *mut trireme_error
+    ) -> c_int;
+    trireme_wake_agent(agent: *mut trireme_agent, error: *mut trireme_error) -> c_int;
+    trireme_agent_free(agent: *mut trireme_agent);
     trireme_submit(
         client: *mut trireme_client, commands: *const trireme_command, count: usize, taken: *mut usize,
         error: *mut trireme_error

@@ -320,3 +320,31 @@ fn a_request_to_stop_that_comes_three_times_does_not_end_the_process() {
     let output = child.arg("a_request_to_stop").env("SIGNALLED", "1").output().unwrap();
     assert!(output.status.success(), "{output:?}");
 }
+
+#[test]
+fn an_agent_answers_a_socket_and_ends_when_it_panics() {
+    use std::os::unix::{io::AsFd, net::UnixDatagram};
+    let (replica, _) = served(alone("agent", ""));
+    let ((outside, inside), (last, ended)) = (UnixDatagram::pair().unwrap(), mpsc::channel());
+    let watched = inside.try_clone().unwrap();
+    let work = move |mut turn: Turn| {
+        turn.collect(|done| drop(inside.send(done.value().unwrap())));
+        let mut byte = [0];
+        if turn.is_last() {
+            last.send(()).unwrap();
+        } else if turn.is_readable() {
+            inside.recv(&mut byte).unwrap();
+            assert!(&byte != b"!" && turn.send(Request::command(&byte[..]), 0).unwrap());
+        }
+    };
+    let _agent =
+        replica.view().start_agent(&AgentOptions { descriptor: Some(watched.as_fd()), ..AgentOptions::default() }, work).unwrap();
+    for length in 1..=3u64 {
+        let mut reply = [0; 8];
+        outside.send(b"a").and_then(|_| outside.recv(&mut reply)).unwrap();
+        assert_eq!(reply, length.to_le_bytes());
+    }
+    outside.send(b"!").unwrap();
+    // The channel closes when the closure is dropped.
+    assert_eq!(ended.iter().count(), 1);
+}

@@ -112,7 +112,7 @@ public final class Replica: Sendable {
                     try ReplicaHost.start(
                         configuration, replica: id, dataDirectory: dataDirectory, format: format, joins: joins,
                         machine: start.machine,
-                        load: nil, countersPath: dataDirectory + "/counters", placement: placement, logger: logger,
+                        countersPath: dataDirectory + "/counters", placement: placement, logger: logger,
                         wording: wording, beforeVoting: beforeVoting,
                         goesOn: { _ in !start.isCancelled.isSet },
                         onFailure: { failure in
@@ -292,6 +292,20 @@ public final class Replica: Sendable {
         outstanding: Int = 16_384, durability: ReplyDurability = .quorum
     ) throws(TriremeError) -> Client {
         try host.client(outstanding: outstanding, durability: durability, keepsReplica: true)
+    }
+
+    /// Runs a client on the replica's own thread, where commands and replies need no wake-up.
+    ///
+    /// - Parameters:
+    ///   - descriptor: leads to a call whenever it is readable. For several sockets, pass an epoll descriptor.
+    ///   - work: called in each turn of the reactor before a batch is sealed, and again when outcomes have come. It must never block: the
+    ///     replica stands still meanwhile.
+    /// - Throws: as ``client(outstanding:durability:)``, and `overloaded` beyond 16 agents.
+    @discardableResult public func startAgent(
+        watching descriptor: Int32? = nil, outstanding: Int = 16_384, durability: ReplyDurability = .quorum,
+        _ work: sending @escaping (inout AgentClient) -> Void
+    ) throws(TriremeError) -> Agent {
+        try host.startAgent(watching: descriptor, outstanding: outstanding, durability: durability, work)
     }
 
     /// Asks this replica, if it is the sequencer, to let go in favour of another member (PROTOCOL §4).

@@ -14,8 +14,7 @@ import TriremeTransport
 /// One replica's threads. What ``Replica``, the daemon and the benchmark stand on.
 package final class ReplicaHost: Sendable {
     let reactor: Reactor
-    /// Client ports, when the load does not come from inside.
-    package let clients: ClientGateway?
+    package let clients: ClientGateway
     private let chores: [Chore]
     private let log: ReplicaLog
     /// Resumes the embedder's tasks.
@@ -24,7 +23,7 @@ package final class ReplicaHost: Sendable {
     /// `nil` unless the state machine is a typed service.
     package let schemas: SchemaBoard?
     package let calls: CallNotes
-    private let ending: ReplicaEnding
+    let ending: ReplicaEnding
     private let keys: ReplicaKeys?
     let limits: Client.Limits
     let hold: UpgradeHold
@@ -41,7 +40,7 @@ package final class ReplicaHost: Sendable {
     var countersPath: String? { reactor.options.countersPath }
 
     private init(
-        reactor: Reactor, clients: ClientGateway?, log: ReplicaLog, relay: Relay, calls: CallNotes, chores: [Chore],
+        reactor: Reactor, clients: ClientGateway, log: ReplicaLog, relay: Relay, calls: CallNotes, chores: [Chore],
         limits: Client.Limits, feeds: FeedHub, schemas: SchemaBoard?, keys: ReplicaKeys?, configuration: Configuration,
         hold: UpgradeHold
     ) {
@@ -65,7 +64,6 @@ package final class ReplicaHost: Sendable {
     ///
     /// - Parameters:
     ///   - machine: the state in its initial state, with as many partitions as the configuration says. A witness does not use it.
-    ///   - load: makes a source of commands that lives on the reactor's thread, instead of client ports.
     ///   - placement: where the reactor runs and how it idles; `nil` leaves that to the planner.
     ///   - replicasHere: how many replicas share this machine; nil: as far as the members' addresses tell.
     ///   - beforeVoting: called once the directory is formatted and locked. If it returns a reason, the start fails.
@@ -73,7 +71,7 @@ package final class ReplicaHost: Sendable {
     ///   - onFailure: called after the log's last lines when a replica that has started ends by itself. Its ports and files are free then.
     package static func start(
         _ configuration: Configuration, replica: Int, dataDirectory: String, format: Bool, joins: Bool = false,
-        machine: StateMachines, diskDelayNanoseconds: UInt64 = 0, load: ((BufferPool) -> any (Gateway & ReplySink))?,
+        machine: StateMachines, diskDelayNanoseconds: UInt64 = 0,
         countersPath: String?,
         placement: Placement? = nil, replicasHere: Int? = nil, logger: Logger = Logger(label: "trireme"),
         wording: Wording = .command, beforeVoting: @escaping @Sendable () -> String? = { nil },
@@ -106,7 +104,7 @@ package final class ReplicaHost: Sendable {
         chosen.beforeVoting = beforeVoting
         let place = "placement: \(chosen.placement.sentence), members through \(chosen.network.interface)"
         for warning in chosen.machineWarnings { log.tell(.warning(warning)) }
-        if load == nil { chosen.engine.clients = ClientGateway.ports }
+        chosen.engine.clients = ClientGateway.ports
         let choice = chosen.chooseExecution(isWitness ? .fused : configuration.execution, partitions: machine.count)
         let calls = CallNotes()
         chosen.tell = log.tell
@@ -168,16 +166,11 @@ package final class ReplicaHost: Sendable {
                         maximumBytes: configuration.maximumReplyBytes, isStrict: configuration.strictReplies,
                         budget: budget,
                         tell: log.tell)
-                    if let load {
-                        let source = load(pool)
-                        return Neighbours(
-                            application: StateMachineHost(machine, sink: source, execution: execution),
-                            gateway: source)
-                    }
                     let gateway = ClientGateway(
                         pool: pool, windowBatches: options.engine.inFlightMaximum,
                         retainedBuffers: options.engine.retainedOwn, wake: { waker.wake() })
                     gateway.budget = budget
+                    (gateway.agents.record, gateway.agents.tell) = (calls.record(ofThread: 0), log.tell)
                     gateway.refusals = schemas.board.map { RefusalFilter($0.types) }
                     made.clients = gateway
                     return Neighbours(
@@ -199,7 +192,7 @@ package final class ReplicaHost: Sendable {
                     Chore("trireme-files") { fileGuard.review(reactor) },
                 ]
             return ReplicaHost(
-                reactor: reactor, clients: made.clients, log: log, relay: relay, calls: calls, chores: chores,
+                reactor: reactor, clients: made.clients!, log: log, relay: relay, calls: calls, chores: chores,
                 limits: Client.Limits(configuration), feeds: feeds, schemas: schemas.board, keys: keys,
                 configuration: configuration, hold: hold)
         } catch {
@@ -278,7 +271,7 @@ package final class ReplicaHost: Sendable {
         }
         try durability.check(quorums)
         guard
-            let port = clients?.makePort(
+            let port = clients.makePort(
                 capacity: outstanding, copies: durability.more, addsQuorum: true,
                 readsPrecede: senders == .thread ? .ownCommands : .nothing, isRemote: senders == .connections,
                 onReplies: onReplies)
@@ -289,11 +282,13 @@ package final class ReplicaHost: Sendable {
         }
         ending.add(port)
         // The reactor lends it a buffer in its next turn.
-        _ = port.sleep(until: trm_monotonic_nanoseconds() + 1_000_000_000) { port.hasBuffer || port.refusal != nil }
+        _ = port.sleep(until: trm_monotonic_nanoseconds() + 1_000_000_000) {
+            port.hasBuffer || reactor.isCurrent || port.refusal != nil
+        }
         return Client(
             port: port, capacity: outstanding,
             largestCommandBytes: reactor.options.engine.batchBytes - Limits.headerBytes - 8,
-            limits: limits, expectedBytes: senders == .connections ? .max : (clients?.budget?.bytes ?? .max) / 4,
+            limits: limits, expectedBytes: senders == .connections ? .max : (clients.budget?.bytes ?? .max) / 4,
             cluster: cluster,
             keeping: keepsReplica ? self : nil
         ) { [log, hasDroppedTags] in
@@ -348,6 +343,7 @@ package final class ReplicaHost: Sendable {
     package var recentLogLines: RecentLogLines { log.recent }
     /// Logs a warning from any thread, and never waits for the logger. It does not keep the replica alive.
     package var warn: @Sendable (String) -> Void { { [log] in log.tell(.warning($0)) } }
+    package var isOnReactor: Bool { reactor.isCurrent }
     package var hasEnded: Bool { reactor.hasEnded || ending.isAbandoned }
     /// Whether a stop has given up on threads that still run.
     package var isLeftBehind: Bool { ending.isAbandoned && !reactor.hasEnded }

@@ -47,7 +47,7 @@ extension TriremeError {
 
     static let overloaded = TriremeError(
         .overloaded, "the replica has no room for another command now: poll for replies and submit again")
-    static let ended = TriremeError(.stopped, "the replica has ended: use another one")
+    static let ended = TriremeError(.stopped, "the replica has ended, or the agent that asks: use another one")
     static let endedUnderWay = TriremeError(
         .outcomeUnknown, "the replica ended before it answered: the command may have been executed or not")
     static let unanswerable = TriremeError(

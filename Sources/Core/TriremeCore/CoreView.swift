@@ -54,6 +54,9 @@ protocol CoreView: ~Copyable {
     var reports: StatusReports { get }
     var isStatusDue: Bool { get }
     var waitsForStatus: ReplicaID? { get }
+    var routes: VoteRoutes { get }
+    var loneSequencer: ReplicaID? { get }
+    var mayVote: Bool { get }
 
     // Recovery and data loss.
     var recalling: Recalling { get }
@@ -81,6 +84,7 @@ protocol CoreInput: ~Copyable {
     // What is taken out, each piece once. Random waits come from the core's seed, so that one seed repeats a whole replica.
     mutating func nextExecution() -> ExecutionStep?
     mutating func writeStatus(isForAll: Bool, into writer: inout WireWriter)
+    mutating func writeShortVote(into writer: inout WireWriter) -> MemberSet
     mutating func randomWait(_ bound: UInt64) -> UInt64
     mutating func randomWait(about wait: UInt64) -> UInt64
 

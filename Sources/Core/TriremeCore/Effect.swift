@@ -36,6 +36,8 @@ public enum BindingMessage: Equatable, Sendable {
 public enum Effect: Equatable, Sendable {
     /// Append this to the log, now and in this order.
     case append(LogItem)
+    /// The same for a vote that goes to a log in memory. That never reads it, so its cut is not copied.
+    case countVote(slot: UInt64)
     case immediate(FreeMessage, Destination)
     case afterDurable(LogIndex, BindingMessage, Destination)
 }
@@ -59,6 +61,7 @@ public struct Effects: ~Copyable {
             yield base[i]
         }
     }
+    @inline(never) mutating func addVote(slot: UInt64) { add(.countVote(slot: slot)) }
     @inline(__always)
     mutating func add(_ effect: consuming Effect) {
         precondition(count < Self.capacity, "a step of the core asked for more than its bound")

@@ -57,6 +57,9 @@ public enum DatagramKind: UInt8, Sendable, CaseIterable {
     /// How long batches take to reach the sender, and who proposes which slots (PROTOCOL §7).
     case transits = 41
     case turnOrder = 42
+    /// A small batch as a control message, which the engine takes, and the votes for such batches (PROTOCOL §4, lone batches).
+    case loneBatch = 43
+    case shortVote = 44
 }
 
 /// Made for each datagram, so the rare large ones lie elsewhere.
@@ -65,6 +68,8 @@ public enum Event {
     case tick(now: UInt64, wallClock: UInt64)
     /// This batch was appended to the log; it was ``Arriving/next``.
     case appended(BatchDescriptor)
+    /// The same for a batch that travels as a ``LoneBatch``.
+    case appendedLone(BatchDescriptor, isInMemory: Bool)
     /// A verified control message.
     case message(DatagramKind, from: ReplicaID, body: UnsafeRawBufferPointer)
     /// The log is durable up to this index.

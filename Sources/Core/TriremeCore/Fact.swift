@@ -15,6 +15,8 @@ public enum Fact {
     case releaseLimit(lane: Int, Position)
     /// The next status leaves at once, and asks the others to echo it (PROTOCOL §11).
     case wantsEchoes
+    /// A read, a subscriber or a timer here waits for the decisions of other members' batches.
+    case wantsVotes
     /// The engine or another thread has work that needs frequent turns, so this replica does not rest.
     case hasWork
     /// How long a member's disk takes.

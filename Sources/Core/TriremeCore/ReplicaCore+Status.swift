@@ -35,6 +35,7 @@ extension ReplicaCore {
     ///
     /// - Parameter isCalm: whether that is far from their limit.
     mutating func noteReleased(isCalm: Bool) {
+        guard !routes.isActive else { return }
         guard !isCalm else { return progressDue(in: timing.calmCoalesceNanoseconds) }
         statusDue(soonIn: timing.coalesceNanoseconds)
     }
@@ -52,7 +53,8 @@ extension ReplicaCore {
 
     /// Whether one is due. The engine then takes it with ``writeStatus(isForAll:into:)`` and multicasts it.
     public var isStatusDue: Bool {
-        recalling.isProven && (reports.dueAt <= now || (reports.tellAt <= now && gatherer == nil))
+        recalling.isProven
+            && (reports.dueAt <= now || (reports.tellAt <= now && (gatherer == nil || routes.reader != nil)))
     }
 
     /// When the core wants the next tick at the latest.
@@ -64,6 +66,7 @@ extension ReplicaCore {
         }
         // The 100 µs keep a request that has nobody to ask from spinning.
         if let at = learner.fetch.dueAt { due = min(due, max(at, now + 100_000)) }
+        due = min(due, max(now, routes.dueAt))
         if sequencing.nextCutAt > now { due = min(due, sequencing.nextCutAt) }
         if election.role == .candidate || election.role == .learning || sequencing.successor != nil {
             due = min(due, now + timing.retryNanoseconds)
@@ -81,7 +84,7 @@ extension ReplicaCore {
     }
     /// Writes the status of this moment.
     ///
-    /// - Parameter isForAll: false for one that only the sequencer gets.
+    /// - Parameter isForAll: false for one that only ``waitsForStatus`` gets.
     public mutating func writeStatus(isForAll: Bool, into writer: inout WireWriter) {
         prepareStatus(isForAll: isForAll)
         leaving.pointee.encode(into: &writer, members: founders)
@@ -117,6 +120,8 @@ extension ReplicaCore {
         status.pointee.writesLargeSnapshot = reports.writesLargeSnapshot
         status.pointee.copiesFeeds = reports.copiesFeeds
         status.pointee.hasSnapshot = reports.hasSnapshot
+        status.pointee.wantsVotes = routes.wantsVotes(now: now)
+        routes.noteStatusSent(isForAll: isForAll, showsWrite: durable < appended)
         status.pointee.waitedForData = acceptor.waitedForData
         status.pointee.votes = .none
         if mayVote, acceptor.runDurable >= acceptor.runFirst {
@@ -142,7 +147,7 @@ extension ReplicaCore {
         status.pointee.firstProposed = reigns ? sequencing.firstSlot : 0
         status.pointee.lastProposed = reigns ? sequencing.nextSlot - 1 : 0
         status.pointee.anyFrom = anyFrom
-        status.pointee.passedVotes = reigns && configuration.gathersVotes ? votesToPass() : PassedVotes()
+        status.pointee.passedVotes = reigns && passesVotes ? votesToPass() : PassedVotes()
         if fast.ballot.isNone {
             status.pointee.marks.clear()
         } else {

@@ -54,6 +54,7 @@ public struct ReplicaCore: ~Copyable {
     var setbacks: Setbacks
     public internal(set) var executor: Executor
     public internal(set) var reports = StatusReports()
+    public internal(set) var routes: VoteRoutes
     /// No slot above is proposed: where the explorer's smaller rings end.
     let lastSlot: UInt64
     public internal(set) var rest: Rest
@@ -81,6 +82,7 @@ public struct ReplicaCore: ~Copyable {
         timeouts = Timeouts(configuration.timing, me: configuration.me)
         placement = SequencerPlacement(configuration)
         rest = Rest(configuration.timing)
+        routes = VoteRoutes(configuration)
         rotationChoice = RotationChoice(configuration.timing)
         setbacks = Setbacks(configuration.timing)
         // Tables begin with a row for each founding member.
@@ -158,6 +160,11 @@ public struct ReplicaCore: ~Copyable {
             reports.wantsEchoes = true
             rest.noteWork()
             statusDue(in: 0)
+        case .wantsVotes:
+            guard versions.level >= Versions.loneLevel else { return }
+            // The echoes bring the votes that have gone elsewhere.
+            if !routes.wantsVotes(now: now) { noteOccasional(.wantsEchoes) }
+            routes.wantVotes(now: now)
         case .hasWork: rest.noteWork()
         case .disk(let member, let nanoseconds, let isWriting):
             timeouts.noteDisk(of: member, nanoseconds: nanoseconds, isWriting: isWriting)
@@ -193,13 +200,12 @@ public struct ReplicaCore: ~Copyable {
             advanceClock(now: now, wallClock: wallClock)
             tick(into: &effects)
         case .appended(let batch):
-            appended += 1
-            lanes.append(batch, index: appended, committed: learner.committed[batch.lane.index])
-            beginSample(batch)
-            if batch.due.isSet || election.currentBallot.kind == .fast { noteDue(batch) }
-            placement.count(batch.count, of: batch.lane)
-            if batch.lane == me { election.watch.note(isWaiting: true, now: now) }
+            noteAppended(batch)
+            routes.noteUsual(batch, index: appended)
             progressDue(in: timing.coalesceNanoseconds)
+        case .appendedLone(let batch, let isInMemory):
+            routeVotes(for: batch.lane, isInMemory: isInMemory)
+            noteAppended(batch)
         case .message(let kind, let from, let body):
             receive(kind, from: from, body, into: &effects)
         case .durable(let index):
@@ -267,6 +273,15 @@ public struct ReplicaCore: ~Copyable {
         milestones.check(self)
     }
 
+    private mutating func noteAppended(_ batch: BatchDescriptor) {
+        appended += 1
+        lanes.append(batch, index: appended, committed: learner.committed[batch.lane.index])
+        beginSample(batch)
+        if batch.due.isSet || election.currentBallot.kind == .fast { noteDue(batch) }
+        placement.count(batch.count, of: batch.lane)
+        if batch.lane == me { election.watch.note(isWaiting: true, now: now) }
+    }
+
     @inline(__always)
     mutating func append(_ item: consuming LogItem, into effects: inout Effects) -> LogIndex {
         effects.add(.append(item))
@@ -288,6 +303,7 @@ public struct ReplicaCore: ~Copyable {
                 if arrived.pointee.epoch != epoch { arrived.pointee.flags.insert(.observes) }
                 received(UnsafePointer(arrived), from: from)
             }
+        case .shortVote: if let vote = ShortVote.decode(body) { received(vote, from: from) }
         case .propose: if let proposal = Propose.decode(body, members: founders) { received(proposal, from: from) }
         case .prepare:
             if let prepare = Prepare.decode(body) { received(prepare, from: from, into: &effects) }
@@ -320,7 +336,7 @@ public struct ReplicaCore: ~Copyable {
             if reading.lacking.contains(me) { tellClock(to: .one(from), into: &effects) }
         case .batch, .fragment, .probe, .probeReply, .rateAdvice, .pathQuestion, .pathAnswer, .repair, .snapshotRequest,
             .snapshotOffer, .snapshotPull, .digests, .introduction, .greeting, .feedPull, .feedPiece, .receipt,
-            .slowLinks:
+            .slowLinks, .loneBatch:
             break
         }
     }
@@ -361,7 +377,9 @@ public struct ReplicaCore: ~Copyable {
         precondition(index <= appended, "the log claims to hold what was never appended")
         guard index > durable else { return }
         durable = index
-        if lanes.advanceDurable(index) { progressDue(in: timing.coalesceNanoseconds) }
+        if lanes.advanceDurable(index), !routes.isActive || routes.hasShownWrite {
+            progressDue(in: timing.coalesceNanoseconds)
+        }
         advanceRun()
         advanceMarks()
     }

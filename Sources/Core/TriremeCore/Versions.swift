@@ -3,7 +3,7 @@
 /// The level of messages, records and snapshots, the version of the state machine, and the capability to compress. Four bytes; all only rise.
 public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvertible {
     /// The highest level that this program speaks. CONTRIBUTING.md says how to add one.
-    public static let newestLevel: UInt8 = 17
+    public static let newestLevel: UInt8 = 18
     /// From this level on all members answer a replica that has forgotten something (PROTOCOL §9).
     public static let readmissionLevel: UInt8 = 3
     /// From this level on the order says who the members are (PROTOCOL §10).
@@ -54,6 +54,8 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     /// From this level on sorted tables compare texts by their normal spelling, events keep retired values, and the schema's table says
     /// who wrote the kept replies and whether it comes from a backup (PROTOCOL §21).
     public static var historyLevel: UInt8 { 17 }
+    /// From this level on a lone batch travels with its cut, and short votes go only to the members that wait (PROTOCOL §4, lone batches).
+    public static var loneLevel: UInt8 { 18 }
     /// A status has three bits for the level that its sender knows. Once this level is in force, six more bits tell higher ones.
     public static let shortLevelMaximum: UInt8 = 8
 

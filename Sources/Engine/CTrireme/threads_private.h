@@ -95,6 +95,7 @@ int trm_threads_create(trm_ring *ring, const trm_ring_options *options);
 void trm_threads_destroy(trm_threads *threads);
 int trm_threads_register(trm_threads *threads, const int *descriptors, unsigned count);
 int trm_threads_update(trm_threads *threads, unsigned index, int descriptor);
+int trm_threads_borrow(trm_threads *threads, unsigned index, int descriptor);
 void trm_threads_release_sockets(trm_threads *threads);
 unsigned trm_threads_pending(const trm_threads *threads);
 int trm_threads_enter(trm_threads *threads, unsigned wait_for, int64_t timeout_nanoseconds);

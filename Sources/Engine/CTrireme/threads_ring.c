@@ -96,10 +96,15 @@ int trm_threads_register(trm_threads *threads, const int *descriptors, unsigned 
 }
 
 int trm_threads_update(trm_threads *threads, unsigned index, int descriptor) {
+    const int result = trm_threads_borrow(threads, index, descriptor);
+    if (result == 0 && descriptor >= 0) trm_close_on_fork(threads->slots[index].descriptor);
+    return result;
+}
+
+int trm_threads_borrow(trm_threads *threads, unsigned index, int descriptor) {
     if (index >= threads->slot_count) return -EINVAL;
     int own = descriptor < 0 ? -1 : TRM_CALL(file_duplicate, fcntl(descriptor, F_DUPFD_CLOEXEC, 0));
     if (descriptor >= 0 && own < 0) return -errno;
-    if (own >= 0) trm_close_on_fork(own);
     trm_slot *slot = &threads->slots[index];
     if (slot->is_watched) {
         // Closing is not enough: epoll watches a file until its last descriptor is closed.

@@ -30,6 +30,10 @@ int trm_ring_register_files(trm_ring *ring, const int *descriptors, unsigned cou
     return 0;
 }
 
+int trm_ring_borrow_file(trm_ring *ring, unsigned index, int descriptor) {
+    return ring->threads ? trm_threads_borrow(ring->threads, index, descriptor) : trm_ring_update_file(ring, index, descriptor);
+}
+
 int trm_ring_update_file(trm_ring *ring, unsigned index, int descriptor) {
     if (ring->threads) return trm_threads_update(ring->threads, index, descriptor);
     int updated =
@@ -148,9 +152,14 @@ int trm_ring_busy_poll(trm_ring *ring, uint32_t microseconds) {
     return io_uring_register((unsigned)ring->uring.ring_fd, TRM_REGISTER_NAPI, &napi, 1);
 }
 
-void trm_ring_replace_socket(trm_ring *ring, int former, int successor) {
+void trm_ring_cancel(trm_ring *ring, int descriptor) {
+    if (ring->threads) return;
     struct io_uring_sync_cancel_reg all = {
-        .fd = former, .flags = IORING_ASYNC_CANCEL_FD | IORING_ASYNC_CANCEL_ALL, .timeout = {.tv_nsec = 10000000}};
+        .fd = descriptor, .flags = IORING_ASYNC_CANCEL_FD | IORING_ASYNC_CANCEL_ALL, .timeout = {.tv_nsec = 10000000}};
     io_uring_register((unsigned)ring->uring.ring_fd, IORING_REGISTER_SYNC_CANCEL, &all, 1);
+}
+
+void trm_ring_replace_socket(trm_ring *ring, int former, int successor) {
+    trm_ring_cancel(ring, former);
     dup3(successor, former, O_CLOEXEC);
 }

@@ -367,6 +367,7 @@ package final class StateMachineHost: Application {
     package var feedBoard: FeedBoard { feeds.board }
     package var feedKeeper: (any FeedKeeper)? { feeds.keeper }
     package func tell(isRefusing: Bool) { feeds.tell(isRefusing: isRefusing) }
+    package var hasSubscribers: Bool { feeds.board.isAwaited }
     package func executionTurnEnded() {
         feeds.turnEnded()
         guard let tidying = state.tidying, tidying.isWanted, crew?.hasRoom != false, tidying.takeTurn() else { return }

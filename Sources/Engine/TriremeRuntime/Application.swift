@@ -51,6 +51,8 @@ public protocol Application: AnyObject {
     func tell(isRefusing: Bool)
     /// A turn has ended: consumers of the feeds that have news are woken, once.
     func executionTurnEnded()
+    /// Whether a consumer of the feeds waits for news.
+    var hasSubscribers: Bool { get }
     /// When work that is in progress needs the next turn, even if nothing else does; `UInt64.max` for never.
     var nextTurnAt: UInt64 { get }
 
@@ -172,6 +174,7 @@ extension Application {
     public func skipLost(in slot: UInt64, lane: ReplicaID) {}
     public func tell(isRefusing: Bool) {}
     public func executionTurnEnded() {}
+    public var hasSubscribers: Bool { false }
     public var nextTurnAt: UInt64 { .max }
     public func executeEmpty(_ batch: BatchDescriptor, slot: UInt64, timestamp: UInt64) -> Bool { true }
     public var nextTimer: UInt64 { .max }
@@ -211,6 +214,9 @@ public struct Submission {
     public var stride: Int
     public var form: BatchForm
     var hasLocalDeadlines = false
+    /// Its replies wait until more members hold it than a quorum.
+    package var awaitsCopies: Bool = false
+    var isOfAgent: Bool = false
     /// Of the payload before it was compressed; `nil`: it is not.
     package var originalBytes: Int?
     var isEmpty: Bool { count == 0 && (form == .plain || form == .note) }
@@ -237,7 +243,7 @@ public protocol Gateway: AnyObject {
     var hasRepliesToMove: Bool { get }
     /// Whether a client has a command whose outcome is not in its ring yet.
     var hasWaitingClients: Bool { get }
-    /// A turn has ended: clients whose replies came in it are woken, once each.
+    /// Clients whose replies have come are woken, once each. It is called at the end of each turn, and earlier for a reply that should not wait.
     func turnEnded()
     /// The log takes no commands, since the disk has no room for the snapshot that would free it: clients hear so, and what waits to be
     /// sealed is refused. Told at every turn while it lasts, and once when it is over.
@@ -264,6 +270,8 @@ public protocol Gateway: AnyObject {
 
     /// Its clients' reads; `nil` where none ever reads. Asked once.
     var readQueues: ReadQueues? { get }
+    /// The clients that run on the reactor's thread. Asked once.
+    var agents: Agents { get }
     /// How many commands of this queue's client were refused, or are in the own batches up to `sequence`.
     func commands(of queue: ReadQueue, through sequence: UInt64) -> UInt64
     /// Whether an own batch that is not executed yet is of this queue's client.
@@ -288,6 +296,7 @@ extension Gateway {
     public func tell(_ envelopes: EnvelopeSupport, now: UInt64) {}
     public func sealedEmptyBatch() {}
     public var readQueues: ReadQueues? { nil }
+    public var agents: Agents { Agents() }
     public func commands(of queue: ReadQueue, through sequence: UInt64) -> UInt64 { .max }
     public func hasCommands(of queue: ReadQueue, in sequence: UInt64) -> Bool { true }
     public func takesAnswers(_ queue: ReadQueue) -> Bool { true }

@@ -18,6 +18,8 @@ public protocol Network: ~Copyable {
     /// Gives an empty, page-aligned buffer to receive into: `address` is where the frame header of a batch shall land,
     /// and a page (4,096 bytes) before it belongs to the network too.
     mutating func provide(buffer: UInt32, at address: UnsafeMutableRawPointer)
+    /// Takes an empty buffer back, for a batch that has come as a control message.
+    mutating func takeBuffer() -> UInt32?
     /// The level in which datagrams leave from now on: a program that does not know it refuses them (PROTOCOL §10).
     var level: UInt8 { get set }
     /// Whether batches are about to be lost for want of provided buffers: the engine then gives up what it only keeps.

@@ -44,7 +44,7 @@ package struct BenchReplicaCommand: ParsableCommand {
                 configuration: try ClusterFile.loadFounding(config), replica: replica, dataDirectory: data,
                 pagePath: page,
                 countersPath: counters, commandBytes: commandBytes,
-                plan: LoadPlan(offset: offset, isActive: !idle, wantsReplies: service.wantsReplies),
+                plan: LoadPlan(offset: offset, isActive: !idle),
                 service: service, parent: parent, allocations: { trm_allocations() })
             replica.networkNamespace = networkNamespace
             replica.clients = clients

@@ -128,7 +128,7 @@ final class KeyValueQueries: LoadSource {
 extension BenchService {
     /// The key-value service that `trireme serve` runs.
     package static let keyValue = BenchService(
-        name: "kv", wantsReplies: true, commandBytesMinimum: KeyValueSource.commandBytesMinimum,
+        name: "kv", commandBytesMinimum: KeyValueSource.commandBytesMinimum,
         // The keys of the load with their values, once all of them are there.
         stateBytes: 64 << 20, machine: { KeyValueStore() },
         source: { KeyValueSource(lane: $0, commandBytes: $1) },

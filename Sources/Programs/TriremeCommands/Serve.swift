@@ -212,7 +212,7 @@ struct Serve: ParsableCommand {
 
     private func prepareHost(_ member: ServedMember) throws -> (served: ServedHost, plan: HostPlan, access: Access) {
         let present = try HostBase.configuration(from: member.configuration, host: member.id, dataDirectory: data)
-        let plan = try HostPlan(present, host: member.id, dataDirectory: data)
+        let plan = try HostPlan.reserving(present, host: member.id, dataDirectory: data)
         guard
             try !plan.parts.isEmpty || join || DirectoryFile(in: data, of: present.clusterID).read() != nil
                 || host.found != nil

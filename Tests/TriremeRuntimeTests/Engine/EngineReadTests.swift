@@ -9,7 +9,9 @@ import TriremeStateMachine
 
     /// One client, and a state machine whose answers come back when the test says so.
     private final class Client: Nothing {
-        private var feed = ReadFeed(windowBatches: 4)
+        private let ports = ClientGateway(
+            pool: BufferPool(batchBytes: 4_096, own: 4, receive: 1, reserve: 1), windowBatches: 4, wake: {})
+        private lazy var reader = PortClient(port: ports.makePort(capacity: 4_096)!, capacity: 4_096)
         private var sink: (any AnswerSink)?
         var hasCommand = false
         /// The read comes in the same moment as the command, after the turn has looked for reads.
@@ -20,16 +22,14 @@ import TriremeStateMachine
         var readCount = 0
 
         func read() {
-            _ = feed.append(bytesMaximum: 4) {
-                $0.storeBytes(of: 0, as: UInt32.self)
-                return 4
-            }
+            _ = reader.read(UnsafeRawBufferPointer(start: nil, count: 0), mode: .linearizable, tag: 0)
+            ports.turnEnded()
         }
         func finish(expiresAt: UInt64) {
             sink?.answered(replies: UnsafeRawBufferPointer(start: nil, count: 0), expiresAt: expiresAt)
         }
 
-        override var readQueues: ReadQueues? { feed.queues }
+        override var readQueues: ReadQueues? { ports.reads }
         override func takesAnswers(_ queue: ReadQueue) -> Bool { takesAnswers }
         override func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal) {
             refusals.append(refusal)

@@ -20,6 +20,7 @@ struct ScriptedNetwork: Network, ~Copyable {
     mutating func provide(buffer: UInt32, at address: UnsafeMutableRawPointer) {
         script.empty.buffers.append((buffer, address))
     }
+    mutating func takeBuffer() -> UInt32? { script.empty.buffers.popLast()?.0 }
     var wantsBuffers: Bool { false }
     var level: UInt8 = 1
     mutating func multicast(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer) {

@@ -41,10 +41,8 @@ import TriremeTransport
         return { _ in .control(.entries, from: ReplicaID(1), body: body) }
     }
 
-    /// Nobody else waits for execution that takes a while: by then the disk has the next batch, and the status has left. What is quick comes
-    /// first, so that everything leaves at once.
-    @Test(arguments: [(100, 1), (1, 0)] as [(UInt32, Int)])
-    func othersDoNotWaitForLongExecution(commands: UInt32, statuses: Int) throws {
+    /// Nobody else waits for the execution of another member's batch: by then the disk has the next batch, and the status has left.
+    @Test(arguments: [100, 1] as [UInt32]) func othersDoNotWaitForExecution(commands: UInt32) throws {
         let disk = try base.formatted()
         let script = Scripted()
         let witness = Witness(disk, script)
@@ -60,7 +58,7 @@ import TriremeTransport
         // A heartbeat is due.
         _ = engine.turn(now: 20_000_000, wallClock: 1)
         #expect(witness.seen.map(\.writes) == [1])
-        #expect(witness.seen.map(\.statuses) == [statuses])
+        #expect(witness.seen.map(\.statuses) == [1])
     }
 
     /// One turn executes a bounded part of what is decided. The rest follows at once, not when something else happens.

@@ -92,6 +92,10 @@ extension Node {
             !status.votes.isEmpty || status.commitIndex > 0 || status.marks.count > 0 || status.anyFrom > 0
             || bounds.tellsStarts
         guard (told != whatIsTold && tells) || reader.asks || reader.echoes else { return }
+        if bounds.hasShortVotes, told.votes != status.votes, var vote = ShortVote(of: core) {
+            vote.after.counter -= 1
+            send(.shortVote, to: others) { vote.encode(into: &$0) }
+        }
         var said = StatusMessage()
         (said.number, said.epoch, said.flags) = (status.number, status.epoch, status.flags)
         (said.votes, said.commitIndex, said.oldestEntry) = (status.votes, status.commitIndex, status.oldestEntry)

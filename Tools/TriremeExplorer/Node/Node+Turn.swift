@@ -119,6 +119,7 @@ extension Node {
     func carryOut() {
         for i in 0..<effects.count {
             switch effects[i] {
+            case .countVote: preconditionFailure("the explorer's logs are on disks")
             case .append(let item): append(.item(item))
             case .immediate(let message, let destination): send(message, to: destination)
             case .afterDurable(let index, let message, let destination):

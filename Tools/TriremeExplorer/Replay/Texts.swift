@@ -105,6 +105,10 @@ extension Message {
             case .turnOrder:
                 return TurnOrder.decode(bytes).map { "turns of \($0.proposers) in \($0.ballot) from slot \($0.from)" }
                     ?? "malformed turns"
+            case .shortVote:
+                return ShortVote.decode(bytes).map {
+                    "short vote in \($0.votes.ballot) for slots \($0.votes.first)…\($0.votes.last)"
+                } ?? "a malformed short vote"
             case .promise: return promiseText(&reader, members)
             case .status: return StatusMessage.decode(bytes, members: members).map(statusText) ?? "a malformed status"
             case .reject:

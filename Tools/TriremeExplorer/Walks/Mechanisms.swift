@@ -11,6 +11,7 @@ struct Plan {
     var isGathered = false
     var hasReads = false
     var hasChanges: Bool = false
+    var hasShortVotes: Bool = false
 
     /// Lets a choice happen a number of times that is drawn from `range`.
     mutating func allow(_ choice: Choice, _ range: ClosedRange<Int>) { budget[choice] = random.within(range) }
@@ -56,6 +57,7 @@ package struct Mechanism: Sendable {
         Mechanism("reads") { $0.hasReads = true },
         Mechanism("changes of members, roles and quorums") { $0.hasChanges = true },
         Mechanism("due times and turns", forms: [{ $0.rounds = $0.rounds.newer }, { _ in }]),
+        Mechanism("short votes") { $0.hasShortVotes = true },
     ]
     /// So many consecutive seeds have each combination once.
     package static var combinations: Int { all.reduce(1) { $0 * $1.forms.count } }
@@ -73,9 +75,11 @@ package struct Mechanism: Sendable {
                 mechanism.forms[Int(digit)](&plan)
                 digits = rest
             }
-            return try Bounds(
+            var bounds = try Bounds(
                 quorums: plan.quorums, budget: plan.budget, rounds: plan.rounds, announced: plan.announced,
                 isGathered: plan.isGathered, isLate: true, hasReads: plan.hasReads, hasChanges: plan.hasChanges)
+            bounds.hasShortVotes = plan.hasShortVotes
+            return bounds
         } catch {
             preconditionFailure("the bounds of seed \(seed) cannot be explored: \(error)")
         }

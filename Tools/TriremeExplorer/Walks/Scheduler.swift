@@ -11,6 +11,8 @@ struct Scheduler {
         init(_ kind: DatagramKind) {
             switch kind {
             case .batch: self = .batch
+            // A topic that differs from that of statuses lets it overtake them, or stay far behind.
+            case .shortVote: self = .catchUp
             case .propose, .close, .turnOrder: self = .proposal
             case .status: self = .status
             case .prepare, .handOver: self = .prepare

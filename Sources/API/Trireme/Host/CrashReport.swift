@@ -3,6 +3,9 @@ import TriremeRuntime
 
 package enum CrashReport {
     package static func sentence(_ call: MachineCall, directory: String) -> String {
+        guard call.kind != .agent else {
+            return "agent: the last process ended in an agent's call; if it trapped there, fix the agent"
+        }
         let found = "state machine: the last process ended in \(call.text)"
         if call.kind == .fire || call.kind == .sessionEnded {
             return

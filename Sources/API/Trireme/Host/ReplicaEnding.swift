@@ -62,7 +62,7 @@ final class ReplicaEnding: Sendable {
             let now = trm_monotonic_nanoseconds()
             watch.look(now: now)
             if now >= deadline, watch.longestNanoseconds >= Self.callNanoseconds {
-                return abandon("its state machine has not returned")
+                return abandon("its state machine has not returned, or an agent")
             }
             if now >= max(since, deadline) + Self.graceNanoseconds { return abandon("its thread does not end") }
             usleep(500)

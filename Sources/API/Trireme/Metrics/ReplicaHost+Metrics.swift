@@ -3,10 +3,10 @@ import TriremeReports
 import TriremeRuntime
 
 extension ReplicaHost {
-    /// Commands of this replica's own clients; nothing where the load does not come through client ports.
-    package var answerTimes: TimeBuckets.Counts { clients?.answerTimes.counts ?? TimeBuckets.Counts() }
+    /// Commands of this replica's own clients.
+    package var answerTimes: TimeBuckets.Counts { clients.answerTimes.counts }
     /// The same for their reads, refused ones included.
-    package var readTimes: TimeBuckets.Counts { clients?.readQueues?.times.counts ?? TimeBuckets.Counts() }
+    package var readTimes: TimeBuckets.Counts { clients.reads.times.counts }
     package var diskTimes: TimeBuckets.Counts { board.diskTimes.counts }
 
     /// Reads the replica's counters page; where that could not be made, the histograms are all there is.

@@ -68,13 +68,21 @@ extension Client {
         limit: Int = .max, waitingAtMost timeout: Duration? = nil, _ body: (UInt64, Outcome, CommandPosition?) -> Void
     ) -> Int {
         if let timeout { _ = try? wait(atMost: timeout) }
+        return collectTellingReads(limit: limit) { tag, outcome, position, _ in body(tag, outcome, position) }
+    }
+
+    @inlinable @inline(__always)
+    mutating func collectTellingReads(limit: Int, _ body: (UInt64, Outcome, CommandPosition?, _ isRead: Bool) -> Void)
+        -> Int
+    {
         let cluster = cluster
-        return base.collect(limit: limit) { tag, outcome, place in
+        return base.collect(limit: limit) { tag, outcome, place, isRead in
             switch outcome {
             case .executed(let reply):
-                body(tag, .reply(reply), CommandPosition(cluster: cluster, slot: place.slot, index: place.index))
-            case .refused(let refusal): body(tag, .refused(TriremeError(refusal)), nil)
-            case .unknown(let uncertainty): body(tag, .unknown(TriremeError(uncertainty)), nil)
+                body(
+                    tag, .reply(reply), CommandPosition(cluster: cluster, slot: place.slot, index: place.index), isRead)
+            case .refused(let refusal): body(tag, .refused(TriremeError(refusal)), nil, isRead)
+            case .unknown(let uncertainty): body(tag, .unknown(TriremeError(uncertainty)), nil, isRead)
             }
         }
     }

@@ -139,6 +139,20 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
         ServiceClient(try raw.client(outstanding: outstanding, durability: durability), coder: coder, check: check)
     }
 
+    /// Runs a client on the replica's own thread: see ``Replica/startAgent(watching:outstanding:durability:_:)``. `work` must never block.
+    @discardableResult public func startAgent(
+        watching descriptor: Int32? = nil, outstanding: Int = 16_384, durability: ReplyDurability = .quorum,
+        _ work: sending @escaping (inout ServiceAgentClient<Service>) -> Void
+    ) throws(TriremeError) -> Agent {
+        let client = try raw.host.agentClient(outstanding: outstanding, durability: durability)
+        let box = AgentBox(ServiceAgentClient(ServiceClient(client, coder: coder, check: check)))
+        return try Agent(at: raw.host, port: box.value.client.base.port, watching: descriptor) { turn in
+            box.value.turn = turn
+            work(&box.value)
+            turn = box.value.turn
+        }
+    }
+
     // MARK: Queries
 
     /// Asks the state at this replica. Nothing is logged, and a query that throws may be repeated at any replica.

@@ -247,7 +247,9 @@ final class AsyncSubmitter: @unchecked Sendable {
             replied()
         }
         return { [self] in
-            if !isPosted.exchange(true, ordering: .acquiringAndReleasing) { relay.post(job) }
+            if !isPosted.exchange(true, ordering: .acquiringAndReleasing) {
+                relay.post(job)
+            }
         }
     }
 

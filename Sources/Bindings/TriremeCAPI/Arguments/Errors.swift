@@ -1,5 +1,6 @@
-// How an error reaches C: as a stable number, and as a sentence in the caller's struct.
 import CTriremeAPI
+// How an error reaches C: as a stable number, and as a sentence in the caller's struct.
+import Glibc
 import Trireme
 
 /// A `trireme_error`, of whatever size its owner says.
@@ -42,7 +43,10 @@ private let phrases: [(swift: String, c: String)] = [
     ("Configuration.sessions.replyBytes or keptMebibytes", "session_reply_bytes or session_kept_mebibytes"),
 ]
 
-func wordedForC(_ text: String) -> String { phrases.reduce(text) { $0.replacing($1.swift, with: $1.c) } }
+/// An agent gets errors on the reactor's thread, and `replacing` takes a hundred times as long as `strstr` to find nothing.
+func wordedForC(_ text: String) -> String {
+    phrases.reduce(text) { strstr($0, $1.swift) == nil ? $0 : $0.replacing($1.swift, with: $1.c) }
+}
 
 extension TriremeError {
     var number: Int32 { codeNumbers[code.description] ?? Int32(TRIREME_INTERNAL) }

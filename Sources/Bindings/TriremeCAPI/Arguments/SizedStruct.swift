@@ -17,6 +17,7 @@ extension trireme_member: SizedStruct { static var leastSize: Int { 8 } }
 extension trireme_change: SizedStruct { static var leastSize: Int { 16 } }
 extension trireme_hold: SizedStruct { static var leastSize: Int { 120 } }
 extension trireme_attach_options: SizedStruct { static var leastSize: Int { 4 } }
+extension trireme_agent_options: SizedStruct { static var leastSize: Int { 24 } }
 extension trireme_connect_options: SizedStruct { static var leastSize: Int { 16 } }
 extension trireme_command: SizedStruct { static var leastSize: Int { 32 } }
 extension trireme_query: SizedStruct { static var leastSize: Int { 32 } }

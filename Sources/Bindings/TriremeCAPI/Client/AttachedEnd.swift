@@ -10,6 +10,9 @@ final class AttachedEnd: ShardEnd {
     @exclusivity(unchecked) fileprivate var client: Client
     private let replica: Replica
     private let capacity: Int
+    /// It runs on the reactor's thread, so it never waits, and nothing rings its bell.
+    let isOfAgent: Bool
+    var port: ClientPort { client.port }
     private let bell: Bell
     private let feeds: AttachedFeeds
     private let isWoken: Atomic<Bool> = Atomic(false)
@@ -17,14 +20,19 @@ final class AttachedEnd: ShardEnd {
     @exclusivity(unchecked) private var wantsBuffer: Bool = false
     @exclusivity(unchecked) private var hasSubscribed: Bool = false
 
-    init(to replica: Replica, _ options: trireme_attach_options) throws(TriremeError) {
+    init(to replica: Replica, _ options: trireme_attach_options, isOfAgent: Bool = false) throws(TriremeError) {
+        self.isOfAgent = isOfAgent
         try check(reserved: options.reserved, of: "the options")
         let bell = try Bell()
         capacity = options.outstanding == 0 ? Client.defaultOutstanding : Int(options.outstanding)
         (self.replica, self.bell, feeds) = (replica, bell, AttachedFeeds(of: replica, bell: bell))
-        client = try replica.host.client(
-            outstanding: capacity, durability: .quorumPlus(Int(options.extra_copies)), keepsReplica: true,
-            onReplies: { bell.ring() })
+        let durability = ReplyDurability.quorumPlus(Int(options.extra_copies))
+        if isOfAgent {
+            client = try replica.host.agentClient(outstanding: capacity, durability: durability)
+        } else {
+            client = try replica.host.client(
+                outstanding: capacity, durability: durability, keepsReplica: true, onReplies: { bell.ring() })
+        }
         client.port.subscribe(toBuffers: false)
     }
     deinit { feeds.unsubscribeAll() }
@@ -73,6 +81,9 @@ final class AttachedEnd: ShardEnd {
         }
     }
     func subscribe(_ subscription: Subscription) throws(TriremeError) {
+        guard !isOfAgent else {
+            throw .argument("an agent has no subscriptions: follow the feed with a client from trireme_attach")
+        }
         try subscription.checkIsOfOneFeed()
         hasSubscribed = true
         try feeds.subscribe(subscription)
@@ -89,7 +100,7 @@ final class AttachedEnd: ShardEnd {
         do {
             return try body()
         } catch {
-            if error.code == .overloaded, client.outstanding < capacity {
+            if error.code == .overloaded, client.outstanding < capacity, !isOfAgent {
                 wantsBuffer = true
                 client.port.subscribe(toBuffers: true)
                 if client.outstanding == 0, client.port.hasBuffer { bell.ring() }
@@ -101,6 +112,7 @@ final class AttachedEnd: ShardEnd {
     // MARK: Completions
 
     func poll(into completions: inout Completions, timeout: Duration?) {
+        guard !isOfAgent || client.mayHaveOutcomes else { return }
         var deadline: ContinuousClock.Instant?
         while true {
             let wasRung = bell.answer()
@@ -113,7 +125,7 @@ final class AttachedEnd: ShardEnd {
             let mayHaveRoom = wasRung && exchange(&wantsBuffer, with: false)
             if mayHaveRoom { client.port.subscribe(toBuffers: false) }
             let isWoken = isWoken.exchange(false, ordering: .sequentiallyConsistent)
-            if completions.count > 0 || mayHaveRoom || isWoken || timeout == .zero { return }
+            if completions.count > 0 || mayHaveRoom || isWoken || timeout == .zero || isOfAgent { return }
             guard let timeout else {
                 bell.wait(atMost: .seconds(1))
                 continue
@@ -134,7 +146,7 @@ final class AttachedEnd: ShardEnd {
         var remains: [KeptCompletion] = []
         feeds.unsubscribeAll()
         feeds.take(limit: .max) { remains.append($0) }
-        let deadline = timeout.map { ContinuousClock.now + $0 }
+        let deadline = (isOfAgent ? .zero : timeout).map { ContinuousClock.now + $0 }
         repeat {
             client.collectWithPositions(waitingAtMost: deadline.map { $0 - .now } ?? .seconds(1)) {
                 tag, outcome, position in

@@ -132,5 +132,6 @@ public func closeClient(_ pointer: UnsafeRawPointer?, _ timeout: Int32, _ error:
 
 @_cdecl("trireme_client_free")
 public func freeClient(_ pointer: UnsafeRawPointer?) {
-    if let pointer { Unmanaged<ClientHandle>.fromOpaque(pointer).release() }
+    guard let pointer, ((try? ClientHandle.at(pointer))?.end as? AttachedEnd)?.isOfAgent != true else { return }
+    Unmanaged<ClientHandle>.fromOpaque(pointer).release()
 }

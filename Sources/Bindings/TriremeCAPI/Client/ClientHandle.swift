@@ -32,7 +32,7 @@ final class ClientHandle {
     /// Once the client is closed: what is left to be polled.
     @exclusivity(unchecked) private var remains: ArraySlice<KeptCompletion>?
 
-    private init(_ end: any ClientEnd) { self.end = end }
+    init(_ end: any ClientEnd) { self.end = end }
 
     static func make(
         in result: UnsafeMutablePointer<UnsafeMutableRawPointer?>?, _ end: () throws(TriremeError) -> any ClientEnd

@@ -92,7 +92,7 @@ final class ReplicaHandle: @unchecked Sendable {
             let host = try ReplicaHost.start(
                 configuration, replica: Int(options.id), dataDirectory: directory,
                 format: Int(options.flags) & TRIREME_FORMAT != 0, joins: Int(options.flags) & TRIREME_JOIN != 0,
-                machine: machines, load: nil, countersPath: directory + "/counters", logger: logger, wording: wording,
+                machine: machines, countersPath: directory + "/counters", logger: logger, wording: wording,
                 onFailure: { notices.tell(failure: TriremeError($0.code, wording.of($0.message))) })
             host.operatorAccess.open(to: host, directory: directory, logger: host.logger)
             return try Replica(host, configuration, dataDirectory: directory)
@@ -106,6 +106,11 @@ final class ReplicaHandle: @unchecked Sendable {
 
     /// No callback is called after it.
     func end() {
+        if replica.host.isOnReactor {
+            fatalError(
+                "a replica was freed on its own thread, which still uses its state: free it outside of callbacks and agents"
+            )
+        }
         replica.stop()
         listening.stop()
         admin.stop()

@@ -34,6 +34,9 @@ public struct Ballot: Hashable, Comparable, Sendable, CustomStringConvertible {
     @inlinable public var isNone: Bool { round == 0 }
     /// Epoch and round in one word: the order without the owner.
     @inlinable public var rank: UInt64 { UInt64(epoch) << 32 | UInt64(round) }
+    @inlinable @inline(__always) public static func == (a: Self, b: Self) -> Bool {
+        a.rank == b.rank && a.owner == b.owner && a.rest == b.rest
+    }
     @inlinable public static func < (a: Self, b: Self) -> Bool {
         a.rank != b.rank ? a.rank < b.rank : a.owner != b.owner ? a.owner < b.owner : a.rest < b.rest
     }

@@ -80,6 +80,12 @@ public struct Entry: Equatable, Sendable {
     /// The lanes that it needs; at least `least`.
     @_addressableSelf func width(atLeast least: Int) -> Int { kind == .cut ? storage.width(atLeast: least) : least }
 
+    /// Whether it is a cut that reaches this position.
+    @_addressableSelf func covers(_ lane: ReplicaID, _ position: Position) -> Bool {
+        let reached = storage[lane.index]
+        return kind == .cut && reached >= position
+    }
+
     /// Takes up what another entry orders: a cut joins, nothing adds nothing.
     mutating func join(_ other: @_addressable Entry) {
         guard other.kind == .cut else { return }

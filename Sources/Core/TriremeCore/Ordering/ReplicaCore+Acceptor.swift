@@ -279,7 +279,13 @@ extension ReplicaCore {
     mutating func castVote(
         _ slot: UInt64, _ ballot: Ballot, _ half: Half, _ entry: @_addressable Entry, into effects: inout Effects
     ) {
-        let index = append(.vote(slot: slot, ballot: ballot, half: half, entry: entry), into: &effects)
+        if routes.isActive, routes.isInMemory {
+            effects.addVote(slot: slot)
+            appended += 1
+        } else {
+            _ = append(.vote(slot: slot, ballot: ballot, half: half, entry: entry), into: &effects)
+        }
+        let index = appended
         let vote = acceptor.votes.place(slot)
         vote.pointee.slot = slot
         vote.pointee.ballot = ballot
@@ -298,18 +304,19 @@ extension ReplicaCore {
     /// The run of votes that is reported grows over those that are durable.
     mutating func advanceRun() {
         while acceptor.runDurable + 1 < acceptor.nextVote {
-            let vote = acceptor.votes[acceptor.runDurable + 1]
-            if vote.slot == acceptor.runDurable + 1 {
-                guard vote.index <= durable else { break }
-                if lanes.hasLost, vote.ballot != acceptor.votingBallot || !possesses(vote) {
+            let vote = acceptor.votes.place(acceptor.runDurable + 1)
+            let slot = vote.pointee.slot
+            if slot == acceptor.runDurable + 1 {
+                guard vote.pointee.index <= durable else { break }
+                if lanes.hasLost, vote.pointee.ballot != acceptor.votingBallot || !possesses(vote.pointee) {
                     // It says that its batches are here, which the disk has lost meanwhile: it waits until they are here again,
                     // unless it is known how the slot was decided (PROTOCOL §4 ◆). A vote in a fast ballot may have taken its cell: then
                     // nobody knows what it covers.
-                    guard vote.slot <= learner.commitIndex else { break }
+                    guard slot <= learner.commitIndex else { break }
                     acceptor.runFirst = acceptor.runDurable + 2
                 }
-                let mayWait = election.isRotating && rotation.isWithinTurn(vote.slot)
-                progressDue(in: mayWait ? timing.coalesceNanoseconds : 0)
+                let mayWait = election.isRotating && rotation.isWithinTurn(slot)
+                if !routeVote(vote) { progressDue(in: mayWait ? timing.coalesceNanoseconds : 0) }
             } else {
                 // The disk stood still for a whole window: a later slot has this cell, the run starts anew above it.
                 acceptor.runFirst = acceptor.runDurable + 2

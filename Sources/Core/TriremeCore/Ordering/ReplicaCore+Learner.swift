@@ -55,7 +55,8 @@ extension ReplicaCore {
                 election.proposedLast = max(election.proposedLast, status.pointee.lastProposed)
                 if status.pointee.anyFrom > 0 { opened(from: status.pointee.anyFrom) }
             }
-            takePassedVotes(status)
+            takePassedVotes(
+                status.pointee.passedVotes, in: status.pointee.sequencing, through: status.pointee.commitIndex)
         }
         if from == election.currentBallot.owner, status.pointee.sequencing != election.currentBallot {
             noteCandidate(status)
@@ -75,7 +76,12 @@ extension ReplicaCore {
         if election.suspectedAt != nil, echo >= election.suspicionNumber {
             peer.pointee.echoedSuspicionAt = now
         }
-        if status.pointee.flags.contains(.wantsEcho) { statusDue(in: 0) }
+        routes.noteStatus(of: from, wantsVotes: status.pointee.wantsVotes)
+        if status.pointee.flags.contains(.wantsEcho),
+            status.pointee.flags.contains(.suspects) || loneSequencer == nil || !routes.echoes(onlyTo: from, now: now)
+        {
+            statusDue(in: 0)
+        }
         decide()
     }
 
@@ -158,6 +164,11 @@ extension ReplicaCore {
         election.watch.note(isWaiting: false, now: now)
         timeouts.noteProgress()
         election.failures = 0
+        if entry.kind != .cut { routes.end() }
+        guard !routes.isActive else {
+            if election.role == .sequencer, passesVotes { routes.noteVotesToPass(now: now) }
+            return
+        }
         // The others wait for the votes where the sequencer gathers them.
         let isAwaited = configuration.gathersVotes && election.role == .sequencer
         progressDue(in: isAwaited ? 0 : timing.calmCoalesceNanoseconds)
@@ -332,7 +343,8 @@ extension ReplicaCore {
         if election.isRotating { rotation.noteRequest(for: request.first) }
         let most = effects.count + 64
         for _ in 0..<32 where slot <= last && effects.count < most {
-            repeatProposal(of: slot, to: .one(from), into: &effects)
+            // Only the origin of a lone batch notices that its cut was lost, and it needs the others' votes too.
+            repeatProposal(of: slot, to: routes.isActive ? .all : .one(from), into: &effects)
             giveFast(slot, to: from, into: &effects)
             slot += 1
         }
@@ -359,8 +371,10 @@ extension ReplicaCore {
         }
         note(.wantsEchoes)
     }
-    /// Whether this replica has proposed a slot that is not decided yet.
-    public var awaitsVotes: Bool { election.role == .sequencer && election.proposedLast > learner.commitIndex }
+    /// Whether this replica has proposed a slot that is not decided yet. Only its origin waits for a lone batch.
+    public var awaitsVotes: Bool {
+        election.role == .sequencer && election.proposedLast > learner.commitIndex && !routes.isActive
+    }
 
     /// How many of these decided entries go into one datagram.
     private func entriesThatFit(_ slots: ClosedRange<UInt64>) -> Int {

@@ -36,7 +36,7 @@ extension ReplicaCore {
     public var isForgetful: Bool { recalling.mayHaveLostVows || snapshot.isLost }
     /// Whether it may cast votes; for promises and echoes see ``mayPromise``. One that becomes whole again by a snapshot adopts the
     /// promises of those who answered first.
-    var mayVote: Bool { membership.isAcceptor && isSound }
+    public var mayVote: Bool { membership.isAcceptor && isSound }
     /// Whether a `Q2` of this epoch has said that it remembers nothing which is lost here ◆, and this replica has entered the epoch.
     private var isSound: Bool {
         recalling.isProven && !isForgetful && readmission.step != .whole && isInEpoch && !hasToAdopt

@@ -38,6 +38,7 @@ extension ReplicaCore {
         w.leaveOut(&outvoted, as: MemberSet())
         executor.walk(&w)
         reports.walk(&w)
+        w.leaveOut(&routes, as: VoteRoutes(configuration))
         w.visit(&fatal, or: "") { $0.visit(&$1) }
     }
 

@@ -79,6 +79,7 @@ extension StatusMessage {
         w.leaveOut(&writesLargeSnapshot, as: false)
         w.leaveOut(&copiesFeeds, as: false)
         w.leaveOut(&hasSnapshot, as: false)
+        w.leaveOut(&wantsVotes, as: false)
         w.visit(&passedVotes)
         w.visit(&waitedForData)
         w.visit(&suspected)

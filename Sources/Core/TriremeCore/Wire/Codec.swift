@@ -22,6 +22,11 @@ public struct WireWriter: ~Copyable {
         precondition(count <= capacity, "message body over its capacity")
         base.storeBytes(of: value.littleEndian, toByteOffset: start, as: T.self)
     }
+    @inline(__always) mutating func put(bytes: UnsafeRawPointer, count added: Int) {
+        precondition(added <= remaining, "message body over its capacity")
+        (base + count).copyMemory(from: bytes, byteCount: added)
+        count += added
+    }
     /// A writer for the room that is left, to append many fields. It stays in registers. One that was handed in is read again after each
     /// field, since for all that the compiler knows, the field was stored into it.
     @inline(__always) func rest() -> WireWriter {

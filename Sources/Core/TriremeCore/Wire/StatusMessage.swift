@@ -130,6 +130,8 @@ public struct StatusMessage: Sendable {
     public var copiesFeeds: Bool = false
     /// A joiner may begin with the sender's snapshot (PROTOCOL §8). An earlier release passes over it.
     public var hasSnapshot: Bool = false
+    /// The sender waits for the decisions of lone batches too (PROTOCOL §4).
+    public var wantsVotes: Bool = false
 
     public init() {}
 
@@ -155,12 +157,12 @@ public struct StatusMessage: Sendable {
             w.put(passedVotes.starts)
         }
         // Capabilities, one bit each. A sender that offers none leaves the byte out, unless lanes follow.
-        if knows.compresses || isIdle || writesLargeSnapshot || copiesFeeds || hasSnapshot,
+        if knows.compresses || isIdle || writesLargeSnapshot || copiesFeeds || hasSnapshot || wantsVotes,
             w.level >= Versions.compressionLevel
         {
             w.put(
                 UInt8(knows.compresses ? 1 : 0) | (isIdle ? 2 : 0) | (writesLargeSnapshot ? 4 : 0)
-                    | (copiesFeeds ? 8 : 0) | (hasSnapshot ? 16 : 0))
+                    | (copiesFeeds ? 8 : 0) | UInt8(hasSnapshot ? 16 : 0) | UInt8(wantsVotes ? 32 : 0))
         } else if width > members {
             w.put(UInt8(0))
         }
@@ -259,6 +261,7 @@ public struct StatusMessage: Sendable {
         s.pointee.writesLargeSnapshot = capabilities & 4 != 0
         s.pointee.copiesFeeds = capabilities & 8 != 0
         s.pointee.hasSnapshot = capabilities & 16 != 0
+        s.pointee.wantsVotes = capabilities & 32 != 0
         var width = members
         while r.hasMore, width < Limits.members, r.has(laneBytes) {
             decode(lane: width, &r, into: s)

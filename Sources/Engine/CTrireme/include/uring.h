@@ -91,6 +91,8 @@ int trm_ring_register_files(trm_ring *ring, const int *descriptors, unsigned cou
 /// Puts a descriptor, or -1, at a registered index, while nothing is under way with the file that was
 /// there. Returns 0 or -errno.
 int trm_ring_update_file(trm_ring *ring, unsigned index, int descriptor);
+/// The same for a file of the embedder's, which stays open in a child of fork.
+int trm_ring_borrow_file(trm_ring *ring, unsigned index, int descriptor);
 
 /// Registers the memory that writes and reads will use (pinned by the kernel once, not on every
 /// call). Once per ring; it must stay mapped until the ring is destroyed. Returns 0. Otherwise
@@ -101,6 +103,9 @@ int trm_ring_register_region(trm_ring *ring, void *base, size_t length, char *me
 /// Has each wait poll the receive queues of the ring's sockets for so long before it sleeps (NAPI,
 /// Linux 6.9). Returns 0 or -errno.
 int trm_ring_busy_poll(trm_ring *ring, uint32_t microseconds);
+
+/// Cancels what was submitted and waits for this file. With threads, `trm_ring_update_file` does that.
+void trm_ring_cancel(trm_ring *ring, int descriptor);
 
 /// Cancels what waits for the socket `former`, and makes that descriptor a copy of `successor`. Only for a ring that polls a card.
 void trm_ring_replace_socket(trm_ring *ring, int former, int successor);

@@ -113,6 +113,7 @@ package final class FeedBoard: Sendable {
     func post(_ facts: FeedFacts) {
         posted.exchange(.passRetained(Posted(facts)), ordering: .acquiringAndReleasing)?.release()
     }
+    var isAwaited: Bool { awaited.load(ordering: .relaxed) != 0 }
     /// Whether a consumer waits for a kind that has news.
     func takeRequest(for kind: FeedKind) -> Bool {
         atomicMemoryFence(ordering: .sequentiallyConsistent)

@@ -86,6 +86,14 @@ extension CounterRow {
         CounterRow("decisionProbes", "Times that this replica asked for an overdue cut or vote.") {
             $0.engine.decisionProbes
         },
+        CounterRow("loneBatches", "Own batches that travelled in the datagram of their cut.") { $0.engine.loneBatches },
+        CounterRow("loneBatchesRepeated", "Lone batches that were overdue, and so were multicast again.") {
+            $0.engine.loneBatchesRepeated
+        },
+        CounterRow("shortVotesSent", "Votes that went only to the members that waited for them.") {
+            $0.engine.shortVotesSent
+        },
+        CounterRow("shortTurns", "Turns that left timeouts and housekeeping to a later one.") { $0.engine.shortTurns },
         CounterRow("duplicates", "Batches that arrived more than once.") { $0.engine.duplicates },
         CounterRow("earlyBatches", "Batches that arrived before their predecessor in the lane.") { $0.engine.early },
         CounterRow("refusedBatches", "Batches that were not taken, since they fit no lane or there was no room.") {

@@ -76,8 +76,8 @@ package struct BatchCache: ~Copyable {
     /// A batch goes to the log from its buffer.
     ///
     /// - Parameter keeping: whether it stays in the buffer until it is executed.
-    mutating func hold(_ buffer: UInt32, of lane: ReplicaID, keeping: Bool) {
-        pool.hold(buffer, keeping ? [.write, .execution] : .write)
+    mutating func hold(_ buffer: UInt32, of lane: ReplicaID, keeping: Bool, isWritten: Bool = false) {
+        pool.hold(buffer, !keeping ? .write : isWritten ? .execution : [.write, .execution])
         if keeping, pool.kind(buffer) == .receive { waiting[lane.index] += 1 }
     }
     func drop<Wire: Network & ~Copyable>(_ buffer: UInt32, _ hold: Hold, network: inout Wire) {

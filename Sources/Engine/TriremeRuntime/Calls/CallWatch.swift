@@ -57,6 +57,8 @@ public struct CallWatch {
         }
         guard let stuck else {
             toldAt = nil
+            // ``Agents`` tells how long its calls took.
+            guard former?.call.kind != .agent else { return nil }
             return former.map {
                 .info(
                     "state machine: it has returned from \($0.call.text), after \(durationText(nanoseconds: $0.nanoseconds))"
@@ -66,13 +68,14 @@ public struct CallWatch {
         if let toldAt, now - toldAt < Self.repeatNanoseconds { return nil }
         toldAt = now
         return .warning(
-            "state machine: this replica is not ready, since \(stuck.sentence); look for an endless loop, a lock or I/O in it"
+            "\(stuck.call.subject): this replica is not ready, since \(stuck.sentence); look for an endless loop, a lock or I/O in it"
         )
     }
 
     /// Tells of a call that was too short to count as stuck, once it has returned.
     private mutating func tell(of pause: StuckCall, looks: Int, now: UInt64) -> LogLine? {
-        guard longestNanoseconds < pause.nanoseconds, pause.nanoseconds >= Self.pause.nanoseconds,
+        guard pause.call.kind != .agent, longestNanoseconds < pause.nanoseconds,
+            pause.nanoseconds >= Self.pause.nanoseconds,
             looks >= Self.pause.looks,
             pauseToldAt.map({ now - $0 >= Self.repeatNanoseconds }) != false
         else { return nil }

@@ -4,7 +4,7 @@ import TriremeCore
 public struct MachineCall: Sendable, Hashable {
     public enum Kind: UInt64, Sendable {
         case apply = 1
-        case snapshot, restore, digest, answer, fire, sessionEnded, migration
+        case snapshot, restore, digest, answer, fire, sessionEnded, migration, agent
     }
     public var kind: Kind
     /// The batch of an `apply`.
@@ -29,12 +29,15 @@ public struct MachineCall: Sendable, Hashable {
 
     /// As `trireme log inspect` names it.
     public var batch: String { "\(generation):\(sequence)" }
+    /// Whose code it is, as a log line begins.
+    public var subject: String { kind == .agent ? "agent" : "state machine" }
     public var text: String {
         switch kind {
         case .apply: "apply (slot \(slot), lane \(lane), batch \(batch))"
         case .fire: "a timer (fire, slot \(slot))"
         case .sessionEnded: "sessionEnded (slot \(slot))"
         case .migration: "a migration"
+        case .agent: "an agent"
         case .snapshot: "snapshot"
         case .restore: "restore"
         case .digest: "digest"
@@ -54,6 +57,8 @@ public struct StuckCall: Sendable, Equatable {
     }
 
     public var sentence: String {
-        "its state machine has not returned from \(call.text) for \(durationText(nanoseconds: nanoseconds))"
+        let fault =
+            call.kind == .agent ? "an agent has not returned" : "its state machine has not returned from \(call.text)"
+        return "\(fault) for \(durationText(nanoseconds: nanoseconds))"
     }
 }

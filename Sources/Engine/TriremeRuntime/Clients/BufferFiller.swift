@@ -65,6 +65,16 @@ struct BufferFiller {
         publish(count, footprint: count * length, nil, in: buffer, port)
         return count
     }
+    mutating func append(
+        count: Int, each length: Int, to port: ClientPort, _ fill: (UnsafeMutableRawBufferPointer) -> Void
+    ) -> Int {
+        if OpenWord.length(state) > 0, state & OpenWord.packed == 0 || stride != length { close(port) }
+        guard let taken = appendPacked(bytes: count * length, each: length, nil, to: port, fill) else {
+            preconditionFailure("commands that need headers")
+        }
+        return taken
+    }
+
     private static func marks(of envelope: Envelope) -> UInt64 {
         OpenWord.enveloped | (envelope.hasLocalDeadline ? OpenWord.localDeadlines : 0)
     }
@@ -117,19 +127,28 @@ struct BufferFiller {
     private mutating func appendPacked(
         _ commands: UnsafeRawBufferPointer, each length: Int, _ envelope: Envelope?, to port: ClientPort
     ) -> Int? {
+        appendPacked(bytes: commands.count, each: length, envelope, to: port) {
+            $0.baseAddress!.copyMemory(from: commands.baseAddress!, byteCount: $0.count)
+        }
+    }
+
+    @inline(__always) private mutating func appendPacked(
+        bytes: Int, each length: Int, _ envelope: Envelope?, to port: ClientPort,
+        _ fill: (UnsafeMutableRawBufferPointer) -> Void
+    ) -> Int? {
         guard PackedCommands.stride(length) == length else { return nil }
         let reserve = envelope == nil ? 0 : RunWriter.reserveBytes
         while true {
             guard let buffer = open ?? takeBuffer(port) else { return 0 }
             let used = OpenWord.length(state)
             guard used == 0 || state & OpenWord.packed != 0 && stride == length else { return nil }
-            let count = min(commands.count, room - reserve - used) / length
+            let count = min(bytes, room - reserve - used) / length
             guard count > 0 else {
                 close(port)
                 continue
             }
             guard claim(buffer, port) else { continue }
-            (port.pool.payload(buffer) + used).copyMemory(from: commands.baseAddress!, byteCount: count * length)
+            fill(UnsafeMutableRawBufferPointer(start: port.pool.payload(buffer) + used, count: count * length))
             stride = length
             state |= OpenWord.packed
             publish(count, footprint: count * length, envelope, in: buffer, port)

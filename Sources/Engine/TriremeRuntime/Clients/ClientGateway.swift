@@ -21,7 +21,12 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     /// Not 0 once the replica has ended.
     private var isShut: UnsafeMutablePointer<UInt64> { clients + 1 }
     /// A place stays its client's until nothing of it is left to be done.
-    @exclusivity(unchecked) private(set) var ports: [ClientPort?] = []
+    @exclusivity(unchecked) private(set) var ports: [ClientPort?] = [] {
+        didSet { present.replace(with: ports.lazy.compactMap { $0 }) }
+    }
+    @exclusivity(unchecked) private var present: BorrowedList<ClientPort> = BorrowedList(capacity: ClientGateway.ports)
+    /// A client has one buffer less since buffers were last lent.
+    @exclusivity(unchecked) private var hasTaken: Bool = false
     @exclusivity(unchecked) private var turn = 0
     /// An own batch that is not executed yet.
     private struct Sealed {
@@ -59,6 +64,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     }
     /// Of a typed service. Set before the first port is made.
     @exclusivity(unchecked) package var refusals: RefusalFilter?
+    public let agents: Agents = Agents()
     public let reads = ReadQueues()
     public var readQueues: ReadQueues? { reads }
 
@@ -144,25 +150,38 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     ///
     /// Everybody has one, so that an idle client begins at once; more go to those that submit, and to idle ones only as long as
     /// enough are free. Where none is, idle clients give back what they have beyond one.
-    private func tend() {
-        var room = lendable
-        for port in ports { if let port { room -= port.lent + (port.parked == nil ? 0 : 1) } }
-        var free: Int { min(room, pool.freeCount(.own)) }
-        func lend(to port: ClientPort) {
-            port.lend()
-            room -= 1
+    @inline(__always) private func tend() {
+        hasTaken = false
+        if present.contains(where: { $0.lent < ClientPort.buffers || $0.hasLeft }) || pool.freeCount(.own) == 0 {
+            lendAndDismiss()
         }
+    }
+
+    @inline(never) private func lendAndDismiss() {
+        var room = lendable
+        present.visit { room -= $0.lent + ($0.parked == nil ? 0 : 1) }
+        // A local computed variable would move `room` to the heap.
+        var free = min(room, pool.freeCount(.own))
         for i in ports.indices {
             // Who was served last comes last.
             let index = (turn + i) % ports.count
             guard let port = ports[index] else { continue }
-            if port.hasLeft { dismiss(port) } else if port.lent == 0, free > 0 { lend(to: port) }
+            if port.hasLeft {
+                dismiss(port)
+            } else if port.lent == 0, free > 0 {
+                port.lend()
+                room -= 1
+            }
+            free = min(room, pool.freeCount(.own))
         }
-        for port in ports {
-            guard let port, !port.hasLeft else { continue }
+        present.visit { port in
+            guard !port.hasLeft else { return }
             // A large command takes its buffers one by one.
             let kept = port.underWay == 0 ? spare : envelopes.owner == nil ? 0 : 1
-            while port.lent < ClientPort.buffers, free > kept { lend(to: port) }
+            while port.lent < ClientPort.buffers, free > kept {
+                port.lend()
+                free -= 1
+            }
         }
         guard free == 0 else { return }
         for port in ports { if let port, port.underWay == 0 { port.takeBack(keeping: 1) } }
@@ -183,7 +202,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
 
     public func isEmpty(now: UInt64) -> Bool {
         takeArrivals()
-        guard pending == nil, ports.allSatisfy({ $0?.isEmpty ?? true }) else { return false }
+        guard pending == nil, !present.contains(where: { !$0.isEmpty }) else { return false }
         tend()
         return true
     }
@@ -216,10 +235,11 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         if port.wasPassedOver { return nil }
         var taken = port.take(mustSeal: mustSeal, isBusy: &isBusy)
         if let special = taken, special.form != .plain { taken = admit(special, of: port, now: now) }
-        guard let submission = taken else {
+        guard var submission = taken else {
             port.pendingSince = port.look() ? port.pendingSince ?? now : nil
             return nil
         }
+        (submission.awaitsCopies, submission.isOfAgent) = (port.copies > 0, port.isOfAgent)
         let commands = port.number(submission)
         sealedSequence += 1
         order[(orderHead + orderCount) % order.count] = Sealed(
@@ -227,6 +247,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
             isAnswered: commands.isEmpty)
         port.pendingSince = nil
         port.underWay += 1
+        hasTaken = true
         orderCount += 1
         return submission
     }
@@ -281,8 +302,8 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
 
     private func findPending() {
         pending = nil
-        for port in ports {
-            guard let port, let since = port.pendingSince, mayTake(from: port) else { continue }
+        present.visit { port in
+            guard let since = port.pendingSince, mayTake(from: port) else { return }
             if since < pending?.since ?? .max { pending = (port.place, since) }
         }
     }
@@ -300,11 +321,10 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
 
     /// Whether a client has put something in that no poll has seen: asked before the reactor sleeps.
     public var hasWork: Bool {
-        for port in ports {
-            guard let port, mayTake(from: port) else { continue }
-            if port.parked.map({ envelopes.lets($0, of: port.place, pool: pool) }) ?? port.hasNewWork { return true }
+        present.contains { port in
+            mayTake(from: port)
+                && port.parked.map({ envelopes.lets($0, of: port.place, pool: pool) }) ?? port.hasNewWork
         }
-        return false
     }
 
     public var hasWaitingClients: Bool {
@@ -317,8 +337,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         return pending != nil || hasWork || batchesAwaitingCopies > 0
     }
     public var hasRepliesToMove: Bool {
-        for port in ports { if let port, port.hasNewRoom { return true } }
-        return false
+        present.contains { $0.hasNewRoom }
     }
 
     public func tell(diskIsFull: Bool) {
@@ -370,7 +389,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
 
     public func turnEnded() {
         // Also while nothing may be sealed, so that a new client can submit at once.
-        if takeArrivals() { tend() }
+        if takeArrivals() || hasTaken { tend() }
         var hasPassedOver = false
         // A port may wait for the room that a later one gives back.
         defer {
@@ -380,14 +399,13 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
                 }
             }
         }
-        for port in ports {
-            guard let port else { continue }
+        present.visit { port in
             if port.wasPassedOver { hasPassedOver = true }
-            if port.news.isEmpty { continue }
+            if port.news.isEmpty { return }
             var news = exchange(&port.news, with: [])
             if flushOverflow(port) { news.insert(.outcome) }
             if port.chargedBytes > 0 { charge(port) }
-            port.wakeClient(for: news)
+            if !port.isOfAgent { port.wakeClient(for: news) }
             if !news.isDisjoint(with: port.subscribed) { port.onReplies?() }
         }
     }

@@ -53,6 +53,8 @@ public final class ClientPort: @unchecked Sendable {
     /// What was taken from it and is not sealed, or not whole. Everything after it waits.
     @exclusivity(unchecked) var parked: Submission?
     @exclusivity(unchecked) var news: News = []
+    /// Its client runs on the reactor's thread.
+    @exclusivity(unchecked) var isOfAgent: Bool = false
     /// Its batches that are sealed and not executed.
     @exclusivity(unchecked) var underWay = 0
     /// Commands that were taken from it: the number of the next one.
@@ -126,6 +128,12 @@ public final class ClientPort: @unchecked Sendable {
         filler.append(commands, each: length, to: self)
     }
 
+    /// Has commands of a length that can be packed written in place, as many as fit into one buffer. Returns how many.
+    func append(count: Int, each length: Int, _ fill: (UnsafeMutableRawBufferPointer) -> Void) -> Int {
+        filler.append(count: count, each: length, to: self, fill)
+    }
+    /// Whether a full batch waits to be sealed.
+    package var hasFullBuffer: Bool { trm_spsc_count(full) > 0 }
     /// The same for one or more commands of any size that have an envelope. Their numbers count up.
     func append(_ commands: UnsafeRawBufferPointer, each length: Int, _ envelope: Envelope) -> Int {
         filler.append(commands, each: length, envelope, to: self)

@@ -70,6 +70,26 @@ public struct PortClient {
         return (taken, taken > 0 || commands.isEmpty ? nil : .overloaded)
     }
 
+    /// Whether commands of this length can be written in place.
+    public func packs(_ length: Int) -> Bool {
+        length > 0 && length <= port.batchedBytes && PackedCommands.stride(length) == length
+    }
+
+    /// Has as many of them written in place as fit into one batch.
+    public mutating func submit(
+        count: Int, each length: Int, tag: UInt64, _ fill: (UnsafeMutableRawBufferPointer) -> Void
+    ) -> (taken: Int, refusal: CommandOutcome.Refusal?) {
+        if let refusal = port.refusal { return (0, refusal) }
+        guard !isFull, case let taken = port.append(count: min(count, room), each: length, fill), taken > 0 else {
+            return (0, .overloaded)
+        }
+        tags.append(tag, count: taken)
+        return (taken, nil)
+    }
+
+    /// From here on only the reactor's thread uses this client, so its reads wake nobody.
+    package mutating func moveToReactor() { reads.isOnReactor = true }
+
     /// The same for a command with a session or a deadline.
     public mutating func submit(
         _ command: UnsafeRawBufferPointer, _ envelope: Envelope, tag: UInt64
@@ -147,9 +167,25 @@ public struct PortClient {
         return nil
     }
 
+    /// On the reactor's thread, right after ``read(_:mode:tag:)``: copies more reads of that mode and length. Returns how many.
+    package mutating func readMore(_ wanted: Int, from first: UnsafeRawPointer, length: Int, stride: Int, tag: UInt64)
+        -> Int
+    {
+        let count = reads.appendMore(
+            min(wanted, tags.capacity - outstanding), from: first, length: length, stride: stride)
+        if count > 0 { readTags.append(tag, count: count) }
+        return count
+    }
+
     /// Takes the outcomes that have arrived, and returns how many. `body` must not use this client. Only an executed one has a place.
     @inlinable @inline(__always)
     public mutating func poll(limit: Int, _ body: (UInt64, CommandOutcome, OrderPosition) -> Void) -> Int {
+        poll(limit: limit) { tag, outcome, place, _ in body(tag, outcome, place) }
+    }
+
+    @inlinable @inline(__always) mutating func poll(
+        limit: Int, _ body: (UInt64, CommandOutcome, OrderPosition, _ isRead: Bool) -> Void
+    ) -> Int {
         var reader = port.read(limit: hasGivenUp ? 0 : min(limit, outstanding))
         let commands = tags.count
         while let run = reader.next() {
@@ -157,16 +193,28 @@ public struct PortClient {
             if run.first >= ReplyRing.firstReadNumber {
                 let (outcome, place) = (run.outcome, reader.place(of: run.first))
                 takenBytes &+= UInt64(outcome.reply?.count ?? 0)
-                readTags.remove(from: run.first, count: run.count) { body($0, outcome, place) }
+                readTags.remove(from: run.first, count: run.count) { body($0, outcome, place, true) }
+                // Answers of one length need no look at each entry.
+                guard var answer = outcome.reply, case let more = reader.takeMore(like: answer), more > 0 else {
+                    continue
+                }
+                takenBytes &+= UInt64(more &* answer.count)
+                readTags.remove(from: run.first &+ UInt64(run.count), count: more) {
+                    answer = UnsafeRawBufferPointer(
+                        start: answer.baseAddress.unsafelyUnwrapped + (answer.count &+ 7) & ~3, count: answer.count)
+                    body($0, .executed(answer), place, true)
+                }
             } else if case .executed(let reply) = run.outcome {
                 var number = run.first
                 tags.remove(from: run.first, count: run.count) {
-                    body($0, .executed(reply), reader.place(of: number))
+                    body($0, .executed(reply), reader.place(of: number), false)
                     number &+= 1
                 }
             } else {
                 let outcome = current(run.outcome)
-                tags.remove(from: run.first, count: run.count) { body($0, outcome, OrderPosition(slot: 0, index: 0)) }
+                tags.remove(from: run.first, count: run.count) {
+                    body($0, outcome, OrderPosition(slot: 0, index: 0), false)
+                }
             }
         }
         return finish(&reader, commandsBefore: commands)
@@ -207,6 +255,14 @@ public struct PortClient {
     /// As `poll`, but once the replica has ended, outstanding commands have an unknown outcome, and outstanding reads are refused.
     @discardableResult @inlinable @inline(__always)
     public mutating func collect(limit: Int = .max, _ body: (UInt64, CommandOutcome, OrderPosition) -> Void) -> Int {
+        collect(limit: limit) { tag, outcome, place, _ in body(tag, outcome, place) }
+    }
+
+    /// The same for a client that has to tell answers from replies.
+    @discardableResult @inlinable @inline(__always)
+    public mutating func collect(limit: Int, _ body: (UInt64, CommandOutcome, OrderPosition, _ isRead: Bool) -> Void)
+        -> Int
+    {
         // Asked first, since the last replies come before the end.
         let hasEnded = port.isClosed
         let wanted = max(0, min(limit, outstanding))
@@ -216,7 +272,7 @@ public struct PortClient {
         for _ in count..<wanted {
             let isRead = readTags.count > 0
             let tag = isRead ? readTags.removeFirst() : tags.removeFirst()
-            body(tag, isRead ? .refused(.ended) : .unknown(.ended), OrderPosition(slot: 0, index: 0))
+            body(tag, isRead ? .refused(.ended) : .unknown(.ended), OrderPosition(slot: 0, index: 0), isRead)
         }
         return wanted
     }

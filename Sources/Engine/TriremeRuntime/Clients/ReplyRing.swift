@@ -140,6 +140,8 @@ import TriremeStateMachine
     /// Consumer: bytes of all entries that it has taken.
     var takenBytes: UInt64 { head.pointee &+ largeBytesRead.pointee }
 
+    /// Producer: bytes of all entries so far.
+    var publishedBytes: UInt64 { tail.pointee }
     /// Consumer: whether there is no entry.
     var isEmpty: Bool { head.pointee == trm_load_acquire_u64(tail) }
 
@@ -210,7 +212,7 @@ public struct ReplyReader {
         return takeRare(entry, mark: length)
     }
     /// Also takes the replies that follow the last one in memory and have its length. Returns how many.
-    mutating func takeMore(like reply: UnsafeRawBufferPointer) -> Int {
+    @usableFromInline mutating func takeMore(like reply: UnsafeRawBufferPointer) -> Int {
         let (offset, footprint) = (position & (ring.capacity - 1), ReplyRing.footprint(UInt32(reply.count)))
         let first = ring.base + Int(offset)
         guard position < end, UnsafeRawPointer(first + 4 - footprint) == reply.baseAddress else { return 0 }

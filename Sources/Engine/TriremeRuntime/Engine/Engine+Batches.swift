@@ -1,4 +1,5 @@
 // The turn's part in the lanes: sealing own batches, and taking others' (PROTOCOL §3; ARCHITECTURE, principles 5 and 6).
+import CTrireme
 import TriremeCore
 import TriremeStorage
 import TriremeTransport
@@ -26,7 +27,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Seals what the gateway has. A partial batch goes out at once when all own batches are decided; otherwise when it is
     /// full or has waited for its bound (Nagle's rule by completion).
     mutating func seal() {
-        own.review(core: core, diskNanoseconds: log.travelNanoseconds, now: now)
+        if !turnState.isShort { own.review(core: core, diskNanoseconds: log.travelNanoseconds, now: now) }
         turnState.sealIsBlocked = false
         turnState.hasMoreToSeal = false
         tellFullDisk()
@@ -38,10 +39,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             guard failure == nil else { return }
         }
         // Asking for room costs more than asking the clients.
-        if own.inFlight <= OwnLane.fewBatches, !wantsEmptyBatch, gateway.isEmpty(now: now) { return }
+        if own.inFlight <= OwnLane.fewBatches, !wantsEmptyBatch, !agents.wantRoom, gateway.isEmpty(now: now) { return }
         for _ in 0..<sealsPerTurn {
             if paceHolds { snapshots.pace.writes.hadToWait(now: now) }
             guard maySeal else { return }
+            if agents.wantRoom { agents.offerRoom() }
             let waited = gateway.pendingSince.map { now >= sealDueAt(pendingSince: min(now, $0)) } ?? false
             let mustSeal = maySealPartial || waited
             guard let submission = gateway.poll(now: now, mustSeal: mustSeal, pool: pool) else {
@@ -49,7 +51,13 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 if wantsEmptyBatch { sealEmptyBatch() }
                 return
             }
+            turnState.isFedByThreads = !submission.isOfAgent && gateway.isFedByThreads
             seal(submission)
+            // Its client waits while this replica looks for more.
+            if lone.sequences?.upperBound == own.sealed, !agents.wantRoom, gateway.pendingSince == nil, !gateway.hasWork
+            {
+                return
+            }
         }
         turnState.hasMoreToSeal = maySeal
     }
@@ -136,12 +144,59 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         tally.counters.ownBatches += 1
         tally.counters.ownCommands += UInt64(submission.count)
         tally.counters.ownPayloadBytes += UInt64(submission.payloadBytes)
-        if !core.membership.isAlone { disseminate(batch, buffer: submission.buffer) }
-        append(batch, buffer: submission.buffer)
+        let isLone = sendLone(batch, submission)
+        if !isLone, !core.membership.isAlone { disseminate(batch, buffer: submission.buffer) }
+        append(batch, buffer: submission.buffer, isLone: isLone)
         own.noteAppended(
             originalBytes: submission.originalBytes ?? submission.payloadBytes, recordsWaiting: log.recordsWaiting)
         snapshots.pace.writes.took(ownBytes: roundedToPages(Limits.headerBytes + submission.payloadBytes))
         _ = pool.drop(submission.buffer, .filling)
+    }
+
+    /// Returns whether an own batch has left as a lone one. A reply that waits for more copies needs the positions of all members.
+    private mutating func sendLone(_ batch: BatchDescriptor, _ submission: Submission) -> Bool {
+        let (me, roundTrip) = (settings.core.me, core.timeouts.roundTrip(to: core.election.currentBallot.owner))
+        guard lone.admits(batch, inFlight: own.inFlight, roundTrip: max(roundTrip, core.timeouts.quorumRoundTrip)),
+            !submission.awaitsCopies, !core.membership.isAlone, let sequencer = core.loneSequencer, core.mayVote,
+            !ring.carries(me, core: core, now: now)
+        else { return false }
+        outbox.send(
+            LoneBatch(batch, payload: pool.payload(submission.buffer)), to: sequencer == me ? .all : .one(sequencer),
+            network: &network)
+        lone.noteSent(
+            batch.sequence, to: sequencer, index: core.appended + 1, roundTrip: sequencer == me ? nil : roundTrip,
+            now: now)
+        tally.counters.loneBatches += 1
+        return true
+    }
+
+    /// Lone batches may be lost, so they take the usual way too.
+    mutating func repeatLone() {
+        for sequence in lone.noteSetback(executed: own.executed) {
+            guard let stored = batches.store.cell(settings.core.me, settings.generation, sequence)?.pointee,
+                let buffer = stored.buffer,
+                batches.isStillWhole(stored.batch, in: buffer, tally: &tally)
+            else { continue }
+            tally.counters.loneBatchesRepeated += 1
+            disseminate(stored.batch, buffer: buffer)
+        }
+    }
+
+    /// The sequencer passes a lone batch on, ahead of the cut that this turn makes for it.
+    mutating func receiveLone(_ body: UnsafeRawBufferPointer, from: ReplicaID) {
+        guard let message = LoneBatch.decode(body), case let batch = message.batch,
+            batch.lane.index < core.membership.width
+        else { return }
+        guard batch.lane != settings.core.me else {
+            if batch.generation == settings.generation { lone.noteReturn(of: batch.sequence, now: now) }
+            return
+        }
+        guard trm_crc32c(0, message.payload, Int(batch.payloadBytes)) == batch.payloadChecksum,
+            let buffer = network.takeBuffer()
+        else { return }
+        pool.payload(buffer).copyMemory(from: message.payload, byteCount: Int(batch.payloadBytes))
+        receive(batch, buffer: buffer, frame: pool.frame(buffer), isLone: true)
+        if from == batch.lane, core.election.role == .sequencer { outbox.send(message, to: .all, network: &network) }
     }
 
     /// Sends an own batch to all others, or on its way along the ring.
@@ -172,11 +227,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Appends a batch to the log, from the buffer that it lies in.
     ///
     /// - Parameter keeping: whether it stays in the buffer until it is executed; else it is read back from the log.
-    private mutating func append(_ batch: BatchDescriptor, buffer: UInt32, keeping: Bool = true) {
-        batches.hold(buffer, of: batch.lane, keeping: keeping)
-        _ = log.append(batch, frame: pool.frame(buffer), buffer: buffer)
+    private mutating func append(_ batch: BatchDescriptor, buffer: UInt32, keeping: Bool = true, isLone: Bool) {
+        let isWritten = keeping && log.count(batch)
+        batches.hold(buffer, of: batch.lane, keeping: keeping, isWritten: isWritten)
+        if !isWritten { _ = log.append(batch, frame: pool.frame(buffer), buffer: buffer) }
         let offset = log.lastOffset
-        step(.appended(batch))
+        step(isLone ? .appendedLone(batch, isInMemory: !log.device.isDurable) : .appended(batch))
         batches.store.insert(
             StoredBatch(batch: batch, offset: offset, buffer: keeping ? buffer : nil, sealedAt: now), lanes: core.lanes)
         if batches.store.forgotten >= core.learner.oldestEntry {
@@ -185,7 +241,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     /// A verified batch arrived, its buffer belongs to the engine.
-    mutating func receive(_ batch: BatchDescriptor, buffer: UInt32, frame: UnsafeMutableRawPointer) {
+    mutating func receive(
+        _ batch: BatchDescriptor, buffer: UInt32, frame: UnsafeMutableRawPointer, isLone: Bool = false
+    ) {
         batches.store.noteSize(batch)
         ring.noteArrival(now: now)
         tally.counters.receivedPayloadBytes += UInt64(batch.payloadBytes)
@@ -205,7 +263,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         case .next:
             let admission = admission(batch.lane, batch.generation, batch.sequence)
             guard admission != .refused else { return refuse(buffer) }
-            guard accept(batch, buffer: buffer, admission) else { return }
+            guard accept(batch, buffer: buffer, admission, isLone: isLone) else { return }
             takeEarly(batch.lane, batch.generation, from: batch.sequence + 1)
         case .refused: refuse(buffer)
         case .duplicate:
@@ -231,7 +289,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func giveBack(_ buffer: UInt32) { drop(buffer, []) }
 
     /// Takes the next batch of its generation, if its digest continues the chain. Returns false if it was refused.
-    private mutating func accept(_ batch: BatchDescriptor, buffer: UInt32, _ admission: Admission) -> Bool {
+    private mutating func accept(_ batch: BatchDescriptor, buffer: UInt32, _ admission: Admission, isLone: Bool = false)
+        -> Bool
+    {
         let before =
             core.lanes.track(batch.lane, batch.generation).flatMap {
                 $0.appended == 0 ? 0 : core.lanes.position(batch.lane, batch.generation, $0.appended)?.digest
@@ -249,7 +309,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             core.note(.decidedBatchArrived)
             transfer.fetcher.shortcut.noteArrival(bytes: batch.payloadBytes, now: now)
         }
-        append(batch, buffer: buffer, keeping: admission == .buffered)
+        append(batch, buffer: buffer, keeping: admission == .buffered, isLone: isLone)
         passOn(batch, buffer: buffer)
         return true
     }

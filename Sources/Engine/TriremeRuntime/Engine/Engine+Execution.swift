@@ -207,6 +207,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if isDone {
             tally.counters.executedBatches += 1
             tally.counters.executedCommands += UInt64(commands)
+            // Waking a thread costs a system call, so under load that waits for the end of the turn.
+            if isOwn { agents.deliverOutcomes() }
+            if isOwn, core.routes.isActive { gateway.turnEnded() }
         } else {
             pool.hold(buffer, .executing)
             execution.handed.add(buffer, commands: commands, slot: execution.cursor.slot)

@@ -7,6 +7,8 @@ import TriremeTransport
 struct Rounds {
     /// Only a limit on the work per turn: no timeout depends on it.
     static let everyNanoseconds: UInt64 = 1_000_000
+    private static let lateNanoseconds: UInt64 = 9_000_000
+
     /// When the next one is due by the clock.
     private var dueAt: UInt64 = 0
     /// Whether the present turn makes one, and whether it does so by the clock.
@@ -21,8 +23,14 @@ struct Rounds {
     /// When the log is vouched for, if it stays idle.
     var vouchDueAt: UInt64?
 
-    mutating func begin(now: UInt64) {
-        isByClock = now >= dueAt
+    /// Whether a round may wait for the next heartbeat's turn.
+    func mayWait(now: UInt64) -> Bool {
+        !isWanted && !isUnderWay && now < turnDueAt && now < dueAt + Self.lateNanoseconds
+    }
+
+    mutating func begin(now: UInt64, isShortTurn: Bool) {
+        assert(!isShortTurn || mayWait(now: now), "a short turn would skip work that is due")
+        isByClock = now >= dueAt && !isShortTurn
         isNow = isByClock || isWanted || isUnderWay || now >= turnDueAt
         if isByClock { dueAt = now + Self.everyNanoseconds }
         isWanted = false
@@ -68,6 +76,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             if states.resync.donors == nil, let reason = bypass.turn(fetched: fetched, core: &core, now: now) {
                 failure = EngineFailure(reason)
             }
+        }
+        if application.hasSubscribers || execution.timers.dueAt < now + TimerPrompt.deputyNanoseconds {
+            core.note(.wantsVotes)
         }
         vouch()
         rounds.turnDueAt = roundDue

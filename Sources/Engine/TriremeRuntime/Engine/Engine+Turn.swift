@@ -5,8 +5,12 @@ import TriremeTransport
 
 /// What one turn leaves for the next.
 struct TurnState {
-    /// ``Gateway/isFedByThreads``, read once: every turn needs it.
-    let isFedByThreads: Bool
+    /// Whether the last own batch came from another thread.
+    var isFedByThreads: Bool
+    /// Whether this turn serves only lone batches. It leaves timeouts and housekeeping to the next heartbeat's turn, unless one of them is due.
+    var isShort: Bool = false
+    /// When the core wanted its next tick, at the end of the last turn.
+    var coreDueAt: UInt64 = 0
     /// When the last turn wanted the next one.
     var dueAt = UInt64.max
     /// The gateway had something that was due and could not give it (its buffers wait for the disk): completions change that,
@@ -44,7 +48,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         tally.counters.turns += 1
         network.level = min(core.versions.level, Versions.newestLevel)
         core.note(.logHasRoom(log.canAppendItems))
-        core.note(.fullLinkWait(ring.fullLinkWait(network: network, core: core, now: now)))
+        turnState.isShort = core.routes.isActive && now < turnState.coreDueAt && !core.rest.isIdle
+        if !turnState.isShort { core.note(.fullLinkWait(ring.fullLinkWait(network: network, core: core, now: now))) }
         outbox.followMembers(core: core, network: &network)
         outbox.callFormerFounder(core: core, network: &network, now: now)
         stages.end(.tick, work: 0)
@@ -55,27 +60,40 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             if network.wantsBuffers { batches.relieve(isDurable: log.device.isDurable, core: &core, network: &network) }
         }
         stages.end(.receive, work: arrivals)
-        if log.device.isDurable { takeCompletions() }
+        if log.device.isDurable { arrivals += takeCompletions() }
+        turnState.isShort =
+            turnState.isShort && core.routes.isActive && core.loneSequencer != nil
+            && rounds.mayWait(now: now)
         // Timeouts are judged only now that the sockets are read.
-        step(.tick(now: now, wallClock: wallClock))
+        if turnState.isShort { tally.counters.shortTurns += 1 } else { step(.tick(now: now, wallClock: wallClock)) }
+        if lone.isOverdue(sequencer: core.sequencer, now: now) { repeatLone() }
         stages.end(.tick, work: 0)
         takeWaiting()
-        rounds.begin(now: now)
+        rounds.begin(now: now, isShortTurn: turnState.isShort)
         if rounds.isNow { beginRound() }
-        considerPace()
+        turnState.quickNanosecondsLeft = Self.quickNanoseconds
+        let isOrdered = turnState.isShort && arrivals > 0
+        if isOrdered { serveArrivals() }
+        if !turnState.isShort { considerPace() }
+        agents.beginTurn()
         reads.admit(sealed: own.sealed, now: now)
         let couldSeal = maySealPartial
-        sealAndOrder()
+        sealAndOrder(isOrdered: isOrdered)
         // This replica's own vote has decided its last batch. The next one leaves in the same datagram as that vote.
         if !couldSeal, maySealPartial, gateway.pendingSince != nil { sealAndOrder() }
-        if reads.isActive, reads.ask(core: core) { core.note(.wantsEchoes) }
+        if reads.isActive {
+            core.note(.wantsVotes)
+            if reads.ask(core: core) { core.note(.wantsEchoes) }
+        }
         let packets = network.packets
         if let packets { probeTail(packets) }
         sendStatus()
-        network.endSending()
+        if packets != nil { network.endSending() }
         stages.end(.order, work: 0)
-        turnState.quickNanosecondsLeft = Self.quickNanoseconds
+        if sendsFirst { flush() }
         executeInStage()
+        // No reply waits for the housekeeping.
+        if rounds.isNow { endClientsTurn() }
         if transfer.fetcher.takesShortcut { repair.restartAll() }
         repair.askForMissing(
             now: now, cursor: execution.cursor, ring: ring, batches: batches, log: log, core: &core, network: &network,
@@ -83,7 +101,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if rounds.isNow { endRound() }
         stages.end(.order, work: 0)
         // In memory only new records and a round's snapshots give the log work.
-        if log.device.isDurable || log.recordsQueued > 0 || rounds.isNow {
+        if log.device.isDurable || core.durable < core.appended || rounds.isNow {
             beginWrites()
             finishWhatIsDone()
         }
@@ -94,10 +112,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             stages.end(.execute, work: 0)
         }
         if packets != nil { network.endSending() }
-        reviewTimers()
-        timeOwnDisk()
         if gateway.batchesAwaitingCopies > 0 { gateway.copied(core.copyReach()) }
-        gateway.turnEnded()
+        endClientsTurn()
+        reviewTimers()
+        if log.device.isDurable, !holdsWrite { timeOwnDisk() }
         if execution.isRefusing != states.isRefusing {
             execution.isRefusing.toggle()
             application.tell(isRefusing: execution.isRefusing)
@@ -105,8 +123,22 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         application.executionTurnEnded()
         stages.occupancy(window: own.inFlight, logQueue: log.recordsQueued)
         if let fatal = core.fatal { failure = EngineFailure(fatal) }
+        turnState.coreDueAt = core.nextDue
         turnState.dueAt = nextDue()
         return turnState.dueAt
+    }
+
+    /// Whether votes and writes leave before the rest of the turn. That costs no system call: one that sends never sleeps, so another follows
+    /// anyway. But a reply goes first, and under load the next turn follows at once.
+    private var sendsFirst: Bool {
+        (core.routes.isActive || rounds.isByClock)
+            && (own.inFlight == 0 || own.inFlight <= OwnLane.fewBatches && !own.isDecided(core: core))
+    }
+    private var holdsWrite: Bool { lone.holdsWrite(appended: core.appended, durable: core.durable) }
+
+    private func endClientsTurn() {
+        gateway.turnEnded()
+        agents.deliverOutcomes()
     }
 
     /// How long this replica did not run before a turn that comes late. The pause may have begun while it slept, so the sleep counts, too.
@@ -116,21 +148,34 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     private mutating func probeTail(_ packets: PacketTransport) {
+        // Under load the receipts find a loss, but lone batches have none.
+        let isLight = own.inFlight <= OwnLane.fewBatches || lone.sequences?.upperBound ?? 0 > own.executed
         let isWaiting =
-            own.inFlight <= OwnLane.fewBatches && (core.awaitsVotes || !own.isDecided(core: core))
+            isLight && (core.awaitsVotes || !own.isDecided(core: core))
             && packets.linkBytesPerSecond == 0
         guard tail.review(isWaiting: isWaiting, commitIndex: core.learner.commitIndex, now: now) else { return }
         tally.counters.decisionProbes += 1
+        repeatLone()
         step(.decisionOverdue)
     }
 
-    private mutating func sealAndOrder() {
+    /// A client waits for what has arrived, here or at another member. So its reply or its vote comes before this replica looks for new commands.
+    private mutating func serveArrivals() {
+        order()
+        settle()
+        guard sendsFirst else { return executeInStage() }
+        sendStatus()
+        flush()
+    }
+
+    private mutating func sealAndOrder(isOrdered: Bool = false) {
         let sealed = tally.counters.ownBatches
         seal()
         turnState.ownWhenSealing = own.inFlight
         stages.end(.seal, work: Int(tally.counters.ownBatches - sealed))
+        if isOrdered, tally.counters.ownBatches == sealed { return }
         // Without a disk all that has come is durable now, and so are the votes for it as soon as they are cast.
-        if !log.device.isDurable { settle() }
+        if !log.device.isDurable, !core.routes.isActive { settle() }
         order()
         settle()
     }
@@ -157,18 +202,29 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             take(event)
             events += 1
         }
+        if takeCounted() { events += 1 }
         stages.end(.complete, work: events)
         return events
     }
 
     /// Hands queued records to the device, and takes what it has completed at once, as memory does.
     private mutating func settle() {
-        guard log.recordsQueued > 0 else { return }
+        guard log.recordsQueued > 0 else { return stages.end(.complete, work: takeCounted() ? 1 : 0) }
         beginWrites()
         takeCompletions()
     }
 
+    /// Returns whether a log in memory has counted appends that the core did not know to be durable.
+    private mutating func takeCounted() -> Bool {
+        guard !log.device.isDurable, case let index = log.durableIndex, core.durable < index else { return false }
+        step(.durable(index))
+        return true
+    }
+
     private mutating func beginWrites() {
+        guard !log.device.isDurable || !holdsWrite || rounds.isUnderWay else { return }
+        // No round may see this write.
+        if turnState.isShort, log.recordsQueued > 0 { rounds.vouchDueAt = nil }
         let writes = log.writeCounters.writes
         log.pump()
         stages.end(.log, work: Int(log.writeCounters.writes - writes))
@@ -213,14 +269,17 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         {
             return now
         }
+        if agents.areOwedOffer, maySeal { return now }
         if wantsEmptyBatch, maySeal, pool.freeCount(.own) > 0 { return now }
-        var due = min(core.nextDue, gateway.nextDue(now: now), rounds.turnDueAt, reads.dueAt)
+        var due = min(turnState.coreDueAt, gateway.nextDue(now: now), rounds.turnDueAt, reads.dueAt)
         if let since = gateway.pendingSince, maySeal, !turnState.sealIsBlocked {
             due = min(due, sealDueAt(pendingSince: since))
         }
         if execution.timers.dueAt > now { due = min(due, execution.timers.dueAt) }
-        if log.recordsWaiting > 0 { due = min(due, log.opensAt) }
+        // Votes wait in the core while the log is busy.
+        if log.recordsQueued > 0, log.isBusy { due = min(due, log.opensAt) }
         if paceHolds { due = min(due, snapshots.pace.writes.opensAt) }
-        return min(due, repair.dueAt(), tail.dueAt, application.nextTurnAt)
+        due = min(due, repair.dueAt(), min(tail.dueAt, lone.dueAt))
+        return min(due, agents.dueAt, application.nextTurnAt)
     }
 }

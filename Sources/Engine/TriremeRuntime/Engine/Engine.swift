@@ -22,6 +22,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     var outbox: Outbox
     var execution = Execution()
     let reads: Reads
+    let agents: Agents
     var progress = ClientProgress()
     var reporting = Reporting()
     var schemas: SchemaDesk
@@ -29,6 +30,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
 
     // Batches.
     var own: OwnLane
+    var lone: LoneBatches
     var batches: BatchCache
     var repair: BatchRepair
     var ring: Ring
@@ -98,6 +100,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
             needsRecent: application.schemaKeeper?.needsRecentSnapshot == true)
         scrubber = DiskScrubber(roundNanoseconds: settings.scrubNanoseconds, blockBytes: log.snapshotBlockBytes)
         own = OwnLane(settings, isDurable: log.device.isDurable)
+        lone = LoneBatches(settings)
+        agents = gateway.agents
         states = StateWatch(
             application, settings: settings, members: core.membership.stateVoters, divergedSlot: log.divergedSlot,
             origin: Digests.Origin(slot: core.snapshot.slot, isCopy: log.isCopy))
@@ -201,17 +205,25 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         guard outbox.hasWork else { return }
         outbox.carryOut(core: core, retention: &retention, log: &log, network: &network, counters: &tally.counters)
     }
-    mutating func sendStatus() { outbox.sendStatus(core: &core, network: &network, counters: &tally.counters) }
+    mutating func sendStatus() {
+        if core.routes.dueAt <= now {
+            outbox.sendShortVote(core: &core, network: &network, counters: &tally.counters)
+        }
+        outbox.sendStatus(core: &core, network: &network, counters: &tally.counters)
+    }
 
     // MARK: What arrives
 
     mutating func take(_ arrival: Arrival) {
         switch arrival {
         case .control(let kind, let from, let body):
+            if kind != .loneBatch, kind != .propose, kind != .shortVote { turnState.isShort = false }
             switch kind {
             case _ where !core.membership.others.contains(from): step(.message(kind, from: from, body: body))
+            case .loneBatch: receiveLone(body, from: from)
             case .repair:
                 guard let request = BatchRequest.decode(body) else { return }
+                if request.lane == settings.core.me { repeatLone() }
                 repair.serve(
                     request, to: from, reported: core.status(of: from).received(request.lane.index), now: now,
                     batches: &batches, log: &log, network: &network, tally: &tally)

@@ -63,6 +63,8 @@ public struct EngineSettings: Sendable {
     /// load, and short beside the time in which sectors rot.
     /// No command waits for it.
     public var vouchAfterNanoseconds: UInt64 = 100_000_000
+    /// Small batches travel as lone ones even where that does not pay, as with small windows or after losses. For the simulator.
+    package var prefersLoneBatches: Bool = false
 
     /// In how long all that the durable snapshot and the log hold is read once, to see whether the disk still has it, in nanoseconds:
     /// a day, which no disk notices.
@@ -160,6 +162,10 @@ public struct EngineCounters: Sendable {
     public var repairedBytes: UInt64 = 0
     public var repairsPutOff: UInt64 = 0
     public var decisionProbes: UInt64 = 0
+    public var loneBatches: UInt64 = 0
+    public var loneBatchesRepeated: UInt64 = 0
+    public var shortVotesSent: UInt64 = 0
+    public var shortTurns: UInt64 = 0
     public var readBacks: UInt64 = 0
     /// Own snapshots that became durable (in memory: that were taken), and those of others that took their place here.
     public var snapshots: UInt64 = 0

@@ -71,6 +71,12 @@ struct Outbox: ~Copyable {
         for i in 0..<effects.count {
             switch effects[i] {
             case .append(let item): retention.append(item, core: core, log: &log)
+            case .countVote(let slot):
+                precondition(!log.device.isDurable, "a vote without its cut would go to a disk")
+                if !log.countItem() {
+                    _ = log.append(.vote(slot: slot, ballot: .none, half: .classic, entry: .nothing))
+                }
+                retention.note(slot, at: log.lastOffset, snapshotSlot: core.snapshot.slot)
             case .immediate(let message, let destination):
                 send(message, to: destination, core: core, network: &network, counters: &counters)
             case .afterDurable(let index, let message, let destination):
@@ -119,6 +125,26 @@ struct Outbox: ~Copyable {
         case .all: if !isAlone { network.multicast(kind, message.bytes) }
         case .one(let member): network.send(kind, message.bytes, to: member)
         }
+    }
+
+    func send<Wire: Network & ~Copyable>(_ lone: LoneBatch, to destination: Destination, network: inout Wire) {
+        var writer = WireWriter(message, level: max(network.level, Versions.loneLevel))
+        lone.encode(into: &writer)
+        transmit(.loneBatch, writer, to: destination, isAlone: false, &network)
+    }
+
+    func sendShortVote<Wire: Network & ~Copyable>(
+        core: inout ReplicaCore, network: inout Wire, counters: inout EngineCounters
+    ) {
+        var writer = WireWriter(message, level: network.level)
+        let receivers = core.writeShortVote(into: &writer)
+        guard !receivers.isEmpty else { return }
+        counters.shortVotesSent += 1
+        // Among two members it has to share the datagram of a batch or a cut.
+        if receivers == core.membership.others, receivers.count > 1 || core.election.role == .sequencer {
+            return network.multicast(.shortVote, writer.bytes)
+        }
+        for member in receivers { network.send(.shortVote, writer.bytes, to: member) }
     }
 
     func sendStatus<Wire: Network & ~Copyable>(

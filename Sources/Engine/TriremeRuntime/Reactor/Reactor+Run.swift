@@ -23,6 +23,9 @@ extension Reactor {
     ) throws(RuntimeError) {
         defer { shard.end() }
         ground.watchWaker()
+        let agents = shard.engine.agents
+        agents.use(ground.agentDescriptors)
+        defer { agents.end() }
         shard.start()
         announceRunning()
         var idling = Idling(options.placement.idle)

@@ -128,6 +128,8 @@ public final class Reactor: @unchecked Sendable {
             isJoined = true
         }
     }
+    /// Whether the caller runs within this reactor's turns. Once the thread has ended, another one may get its ID.
+    public var isCurrent: Bool { !hasEnded && thread.map(trm_thread_is_current) == true }
     public var hasEnded: Bool { trm_load_acquire_u64(state) == State.ended.rawValue }
     /// Why the replica ended by itself; nil while it runs and after ``stop()``.
     public var failure: String? { hasEnded ? error?.description : nil }

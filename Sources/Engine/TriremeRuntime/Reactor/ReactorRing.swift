@@ -75,7 +75,7 @@ struct ReactorRing: ~Copyable {
             // It only costs speed; said once.
             options.tell(.warning(Self.text(message)))
         }
-        let empty = [Int32](repeating: -1, count: Int(files) + 1)
+        let empty = [Int32](repeating: -1, count: Int(files) + 1 + Agents.maximum)
         let registered = trm_ring_register_files(ring, empty, UInt32(empty.count))
         guard registered == 0 else {
             throw RuntimeError(
@@ -89,6 +89,8 @@ struct ReactorRing: ~Copyable {
     static func text(_ message: [CChar]) -> String {
         String(decoding: message.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
+
+    var agentDescriptors: AgentDescriptors { AgentDescriptors(ring: ring, firstFile: wakerFile + 1) }
 
     /// From here on a wake-up ends the thread's sleep.
     func watchWaker() { _ = trm_ring_poll_multishot(ring, wakerFile, UInt32(POLLIN), Self.wakerClass << 56) }
@@ -104,13 +106,18 @@ struct ReactorRing: ~Copyable {
             count = Int(trm_ring_completions(ring, completions, UInt32(Self.completionsAtOnce)))
             for i in 0..<count {
                 let completion = completions[i]
+                if completion.token >> 56 == AgentDescriptors.tokenClass {
+                    shard.engine.agents.noteWaitEnded(
+                        token: completion.token, isCancelled: completion.result == -ECANCELED)
+                    needTurn = true
+                    continue
+                }
                 guard completion.token >> 56 == Self.wakerClass else {
                     if shard.complete(completion) { needTurn = true }
                     continue
                 }
                 needTurn = true
-                _ = trm_event_drain(waker.descriptor)
-                shard.count(systemCalls: 1)
+                // Nobody reads the eventfd: each signal ends a wait, whatever its count is.
                 if !completion.more { watchWaker() }
             }
             total += count

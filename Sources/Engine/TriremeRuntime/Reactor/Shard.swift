@@ -52,12 +52,17 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         let now = trm_monotonic_nanoseconds()
         engine.stages.begin(turn: engine.tally.counters.turns, now: now)
         if mayRest { takeRousing(now: now) }
-        if now >= lookAt { lookOut(ring: ring, now: now) }
         engine.network.tick(now: now)
         let sealed = engine.tally.counters.ownBatches
-        let due = engine.turn(now: now, wallClock: trm_realtime_nanoseconds() / 1_000)
+        var due = engine.turn(now: now, wallClock: trm_realtime_nanoseconds() / 1_000)
         if let failure = engine.failure { throw RuntimeError(.ended, failure.description) }
         if engine.hasNotice, let notice = engine.takeNotice() { reactor.options.tell(.warning(notice)) }
+        // Housekeeping takes as long as a lone command, so it waits for a turn that no client waits for.
+        let isAwaited = engine.turnState.isShort || engine.core.routes.isActive && engine.ownInFlight > 0
+        if now >= lookAt + (isAwaited ? Self.lookNanoseconds : 0) {
+            engine.flush()
+            due = lookOut(ring: ring, now: now) ? now : due
+        }
         if mayRest { followRest(now: now) }
         engine.stages.note(submissions: trm_ring_pending(ring))
         engine.stages.end(.tick, work: 0)
@@ -76,11 +81,11 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
     /// Whether another thread has left work. With a closed window commands wait for a completion, not for the CPU.
     var hasWork: Bool {
         (neighbours.gateway.hasWork && engine.maySeal) || neighbours.gateway.hasRepliesToMove
-            || neighbours.application.hasExecuted || engine.hasNewReads
+            || neighbours.application.hasExecuted || engine.hasNewReads || engine.agents.areWoken
             || (mayRest && reactor.isRoused.load(ordering: .relaxed))
     }
     /// Whether clients' threads are likely to submit more in a moment.
-    var mayGetMore: Bool { engine.turnState.isFedByThreads && engine.ownInFlight > 0 }
+    var mayGetMore: Bool { engine.turnState.isFedByThreads && engine.ownInFlight > 0 && !engine.core.routes.isActive }
 
     /// Leaves the last counters for `trireme status`.
     mutating func publishLast(ring: OpaquePointer) {
@@ -106,8 +111,7 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         guard reactor.isRoused.load(ordering: .relaxed), reactor.isRoused.exchange(false, ordering: .acquiring) else {
             return
         }
-        // The core's clock still shows the last heartbeat, so requests wait for the turn after this one.
-        if engine.core.rest.isResting { lookAt = now + 1 }
+        if engine.core.rest.isResting { lookAt = now }
         engine.core.note(.hasWork)
     }
 
@@ -121,7 +125,8 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         pages.count(systemCalls: calls)
     }
 
-    private mutating func lookOut(ring: OpaquePointer, now: UInt64) {
+    /// Returns whether the engine needs another turn.
+    private mutating func lookOut(ring: OpaquePointer, now: UInt64) -> Bool {
         lookAt = now + Self.lookNanoseconds
         if now >= slowAt {
             slowAt = now + Self.slowNanoseconds
@@ -136,7 +141,8 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
             }
             pages.count(systemCalls: UDPNetwork.refreshCalls)
         }
-        for request in reactor.requests.take() { take(request) }
+        let requests = reactor.requests.take()
+        for request in requests { take(request) }
         engine.askForSnapshot(request: snapshotRequest)
         pursueErrands(now: now)
         if let stranger = engine.network.strangers.takeNotice(now: now) {
@@ -145,6 +151,8 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         if let change = engine.network.takePathChange(now: now) { reactor.observer.note(.pathChanged(change)) }
         reporter.report(&engine, board: reactor.board, now: now)
         pages.publish(reporter.report, engine: &engine, ring: ring, application: neighbours.application, now: now)
+        if !requests.isEmpty { engine.rounds.isWanted = true }
+        return engine.rounds.isWanted
     }
 
     private mutating func take(_ request: ShardRequest) {
@@ -169,7 +177,10 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
             errands.dropFinished()
             return errands
         }
-        if open.change != nil || !open.barriers.isEmpty || !open.images.isEmpty { engine.core.note(.hasWork) }
+        if open.change != nil || !open.barriers.isEmpty || !open.images.isEmpty {
+            engine.core.note(.hasWork)
+            engine.rounds.isWanted = true
+        }
         if let event = open.change?.pursue(engine.core, now: now) { engine.step(event) }
         for barrier in open.barriers {
             barrier.pursue(engine.core, fetchedBytes: reporter.report.progressBytes, now: now)

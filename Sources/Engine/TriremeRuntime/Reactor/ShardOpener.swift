@@ -113,6 +113,8 @@ final class ShardOpener {
         network.firstFile = 0
         network.providedBuffers = pool.count
         network.reservedBuffers = EngineSettings.repairBuffers
+        // The own lane's share is never received into.
+        network.loneBuffers = options.engine.laneShare
         return try whenPortsAreFree { () throws(TransportError) in
             try UDPNetwork(
                 ring: ring, options: network, boot: .random(in: 1 ... .max), now: trm_monotonic_nanoseconds())

@@ -183,7 +183,8 @@ public final class ReadQueue: @unchecked Sendable {
 
 /// The queues of a gateway's clients, and what all of them share.
 public final class ReadQueues: @unchecked Sendable {
-    @exclusivity(unchecked) private(set) var all: [ReadQueue] = []
+    @exclusivity(unchecked) private(set) var all: [ReadQueue] = [] { didSet { present.replace(with: all) } }
+    @exclusivity(unchecked) private var present: BorrowedList<ReadQueue> = BorrowedList(capacity: ClientGateway.ports)
     /// How long reads took, from when this replica saw them until they had their outcome.
     public let times = TimeBuckets()
     let hasFallback = Atomic(false)
@@ -195,6 +196,7 @@ public final class ReadQueues: @unchecked Sendable {
     public var mayUseLog: Bool { hasFallback.load(ordering: .relaxed) }
 
     public func add(_ queue: ReadQueue) { all.append(queue) }
+    var hasArrivals: Bool { present.contains { $0.hasArrivals } }
     func remove(_ queue: ReadQueue) {
         queue.isClosed = true
         all.removeAll { $0 === queue }

@@ -58,6 +58,7 @@ public struct ReadMode: Equatable, Sendable {
         private var tail: UInt64 = 0
         private var knownHead: UInt64 = 0
         private var mode = ReadMode.linearizable
+        var isOnReactor: Bool = false
 
         init(_ ring: ReadRing) { self.ring = ring }
 
@@ -91,27 +92,34 @@ public struct ReadMode: Equatable, Sendable {
             if mode.followsCommands { trm_store_release_u64(ring.commands, commands) }
             tail = end
             trm_store_release_u64(ring.tail, end)
+            guard !isOnReactor else { return false }
             // Either this thread sees that the consumer has looked, or the consumer sees the new tail before it sleeps.
             trm_fence()
             return trm_load_relaxed_u64(ring.seen) == before
         }
 
-        /// Has linearizable reads written in place, unless the ring is full. Only the consumer's thread may call it, since it wakes nobody.
-        ///
-        /// - Parameter fill: writes at least one read, and returns the bytes that it wrote.
-        mutating func append(bytesMaximum: Int, _ fill: (UnsafeMutableRawPointer) -> Int) -> Bool {
-            precondition(mode == .linearizable, "reads that are written in place have no marker")
-            let skipped = bytesMaximum > ReadRing.bytesToEnd(tail) ? ReadRing.bytesToEnd(tail) : 0
-            let start = tail + skipped
-            guard start + UInt64(bytesMaximum) - trm_load_acquire_u64(ring.head) <= ReadRing.capacity else {
-                return false
+        /// Copies further reads of the last one's mode and length, as far as there is room before the ring's end. Returns how many.
+        mutating func appendMore(_ wanted: Int, from first: UnsafeRawPointer, length: Int, stride: Int) -> Int {
+            precondition(isOnReactor, "these reads would wake nobody")
+            let footprint = ReadRing.footprint(length)
+            let count = min(
+                wanted,
+                Int(
+                    min(ReadRing.bytesToEnd(tail), ReadRing.capacity - (tail - trm_load_acquire_u64(ring.head)))
+                        / footprint))
+            var entry = ring.address(tail)
+            for place in 0..<count {
+                entry.storeBytes(of: 0, toByteOffset: Int(footprint) &- 4, as: UInt32.self)
+                entry.storeBytes(of: UInt32(length).littleEndian, as: UInt32.self)
+                (entry + 4).copyMemory(from: first + place &* stride, byteCount: length)
+                entry += Int(footprint)
             }
-            if skipped > 0 { ring.address(tail).storeBytes(of: ReadRing.wrap, as: UInt32.self) }
-            tail = start + UInt64(fill(ring.address(start)))
-            trm_store_relaxed_u64(ring.linearizableTail, tail)
+            tail += UInt64(count) * footprint
+            if mode.isLinearizable { trm_store_relaxed_u64(ring.linearizableTail, tail) }
             trm_store_release_u64(ring.tail, tail)
-            return true
+            return count
         }
+
     }
 
     /// The consumer's place: the next read, its number and its mode.

@@ -86,7 +86,7 @@ final class Reads: AnswerSink {
         return counters
     }
     /// Asked before the reactor sleeps.
-    var hasArrivals: Bool { queues.all.contains { $0.hasArrivals } }
+    var hasArrivals: Bool { queues.hasArrivals }
     /// Whether answering may take so long that the turn's messages should leave first.
     var hasMany: Bool { queues.all.reduce(0) { $0 + $1.waitingBytes } > Self.quickBytes }
     var expectsEchoes: Bool { isActive && rounds.awaitsEchoes && !isStalled }
@@ -108,6 +108,7 @@ final class Reads: AnswerSink {
     func admit(sealed: UInt64, now: UInt64) {
         if now - min(now, rules.now) > Self.pauseNanoseconds { resumedAt = now }
         rules.now = now
+        guard queues.hasArrivals else { return }
         for queue in queues.all where queue.hasArrivals {
             isActive = true
             if queue.admit(round: rounds.next, batch: sealed + 1, now: now) { rounds.want(rounds.next) }

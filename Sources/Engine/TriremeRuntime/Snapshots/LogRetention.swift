@@ -41,8 +41,8 @@ struct LogRetention: ~Copyable {
     mutating func append<Device: StorageDevice & ~Copyable>(
         _ item: LogItem, core: borrowing ReplicaCore, log: inout Log<Device>
     ) {
-        let index = log.append(item)
-        precondition(index <= core.appended, "the log and the core count differently")
+        if !log.countItem() { _ = log.append(item) }
+        precondition(log.appendedIndex <= core.appended, "the log and the core count differently")
         switch item {
         case .vote(let slot, _, _, _), .decidedEntry(let slot, _), .closed(let slot, _):
             note(slot, at: log.lastOffset, snapshotSlot: core.snapshot.slot)

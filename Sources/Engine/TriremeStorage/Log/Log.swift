@@ -153,6 +153,13 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
     }
     /// Appends an item: into the record at the end of the queue if that holds items, has room and is not under way.
     public mutating func append(_ item: LogItem) -> LogIndex { stream.append(item) }
+    /// Appends a batch to a log in memory, which needs neither its buffer nor an event: ``durableIndex`` rises at once. Returns false where
+    /// the caller has to append it.
+    public mutating func count(_ batch: BatchDescriptor) -> Bool {
+        stream.count(bytes: roundedToPages(Limits.headerBytes + Int(batch.payloadBytes)))
+    }
+    /// The same for an item.
+    public mutating func countItem() -> Bool { stream.count(bytes: 0) }
     /// Whether the log fell idle and its last record is not yet vouched for.
     public var wantsVouching: Bool { stream.wantsVouching }
     /// Appends an empty record that vouches for all before it (PROTOCOL §1), if one is wanted. No index.

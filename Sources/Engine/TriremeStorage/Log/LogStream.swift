@@ -176,6 +176,20 @@ struct LogStream: ~Copyable {
         return appended
     }
 
+    /// Without a disk an append only counts, and is durable at once. Returns false where it has to go through the queue all the same.
+    ///
+    /// - Parameter bytes: whole pages of a batch; 0 for an item.
+    @inline(__always) mutating func count(bytes: Int) -> Bool {
+        guard !isKept, head == queued, failure == nil, bytes <= geometry.room(tail) else { return false }
+        appended += 1
+        (lastOffset, tail) = (tail, tail + UInt64(bytes))
+        (durableIndex, durableOffset) = (appended, tail)
+        writeCounters.writes &+= 1
+        writeCounters.bytes &+= UInt64(bytes)
+        writeCounters.batches &+= bytes > 0 ? 1 : 0
+        return true
+    }
+
     private var hasOpenItems: Bool { queued > submitted && records[Int((queued - 1) & mask)].kind == .items }
 
     /// Whether the last record with content is in no later record's low-water mark, and nothing is under way.

@@ -57,7 +57,7 @@ public struct Hearing: Sendable {
         for index in 0..<Limits.members where isDeaf(to: index, now: now) { bits |= 1 << UInt16(index) }
         return bits
     }
-    private func isDeaf(to index: Int, now: UInt64) -> Bool {
+    @_addressableSelf private func isDeaf(to index: Int, now: UInt64) -> Bool {
         silent & 1 << UInt16(index) != 0 && otherwiseAt[index] > heardAt[index]
             && now < otherwiseAt[index] + 1_000_000_000
     }

@@ -214,11 +214,22 @@ public struct UDPNetwork: Network, ~Copyable {
     public mutating func provide(buffer: UInt32, at address: UnsafeMutableRawPointer) {
         precondition(Int(buffer) < options.providedBuffers, "a provided buffer's number is out of range")
         provided[Int(buffer)] = address
-        if pieces || options.unicastOnly || free.count < min(options.reservedBuffers, options.providedBuffers / 2) {
+        if pieces || options.unicastOnly
+            || free.count < min(options.reservedBuffers + options.loneBuffers, options.providedBuffers / 2)
+        {
             free.push(ProvidedBuffer(number: buffer, address: address))
         } else {
             giveToKernel(Int(buffer), address)
         }
+    }
+
+    public mutating func takeBuffer() -> UInt32? {
+        guard let buffer = free.pop() else {
+            counters[.noBuffer] &+= 1
+            return nil
+        }
+        provided[Int(buffer.number)] = nil
+        return buffer.number
     }
 
     /// Repair comes by unicast and is copied into the reserve: without it a replica that lacks a batch would stay so.

@@ -57,6 +57,8 @@ public struct UDPNetworkOptions: Sendable {
     public var providedBuffers = 256
     /// Provided buffers that the kernel does not get, for batches that come in pieces or by unicast.
     public var reservedBuffers = 8
+    /// So many more are kept from the kernel for lone batches, which are copied too.
+    public var loneBuffers: Int = 0
     /// Buffers that receive control messages: for the statuses of 14 others over several turns. More wait in the socket.
     public var controlBuffers: Int = 1_024
     /// Control messages in the kernel's hands on the way out. Each replica has a few per turn.

@@ -9,7 +9,7 @@ import Trireme
 
 /// Where the clients of a measured replica are.
 package enum BenchClients: String, Codable, Sendable, CaseIterable {
-    /// In the reactor, which makes their commands itself: what the engine can do.
+    /// In an ``Trireme/Agent``, on the reactor's thread: the shortest way that an embedder has.
     case inprocess
     /// In a thread with a ``Trireme/Client``: what a service that embeds it gets.
     case threads
@@ -19,20 +19,14 @@ package enum BenchClients: String, Codable, Sendable, CaseIterable {
     case remote
 }
 
-/// What the load needs of a client, in this process or remote.
-private protocol CommandSink: ~Copyable {
-    mutating func submit(_ commands: UnsafeRawBufferPointer, each length: Int, tag: UInt64) throws(TriremeError) -> Int
-    mutating func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) throws(TriremeError)
-}
-extension Client: CommandSink {}
 #if Programs
     extension RemoteClient: CommandSink {
-        fileprivate func submit(_ commands: UnsafeRawBufferPointer, each length: Int, tag: UInt64) throws(TriremeError)
+        func submit(_ commands: UnsafeRawBufferPointer, each length: Int, tag: UInt64) throws(TriremeError)
             -> Int
         {
             try submit(commands, each: length, deadline: nil, tag: tag)
         }
-        fileprivate func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) throws(TriremeError) {
+        func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) throws(TriremeError) {
             try submit(command, deadline: nil, tag: tag)
         }
     }
@@ -41,16 +35,12 @@ extension Client: CommandSink {}
 /// Submits generated commands as fast as they are taken, or at even intended times, and measures how long each takes to be answered.
 package final class ClientLoad: @unchecked Sendable {
     private let page: BenchPage
-    private let source: any LoadSource
     private let plan: LoadPlan
     private let latencies: LatencyRecorder
     private let reads: ReadLoad?
     @exclusivity(unchecked) private var sessions: ClientSessions?
 
-    // Commands that are written and not submitted yet.
-    private let memory = UnsafeMutableRawPointer.allocate(byteCount: 65_536, alignment: 64)
-    private var offset = 0
-    private var left = 0
+    @exclusivity(unchecked) private var staged: StagedCommands
 
     /// Commands that are written, submitted and measured together.
     private static let together = 256
@@ -66,11 +56,10 @@ package final class ClientLoad: @unchecked Sendable {
     package init(page: BenchPage, source: any LoadSource, plan: LoadPlan, reads: ReadLoad?) {
         self.reads = reads
         self.page = page
-        self.source = source
+        staged = StagedCommands(source, together: Self.together)
         self.plan = plan
         latencies = page.latencies
     }
-    deinit { memory.deallocate() }
 
     /// Until the measuring process says stop, or the replica has ended. On the thread of the clients.
     ///
@@ -122,7 +111,7 @@ package final class ClientLoad: @unchecked Sendable {
                 // Each collect costs system calls, so all that is due goes before it.
                 while hasMore {
                     hasMore = try submit(at: now) { (count, tag) throws(TriremeError) in
-                        try submit(count, to: &client, tag: tag)
+                        try staged.submit(count, to: &client, tag: tag)
                     }
                 }
                 if client.outstanding == 0, page.phase == .drain { page.drained = load &+ 1 }
@@ -140,21 +129,21 @@ package final class ClientLoad: @unchecked Sendable {
 
     /// The same loop for a load with reads.
     private func run(_ client: inout Client, _ reads: ReadLoad, reading: consuming Client) throws(TriremeError) {
-        var reader = ClientReads(reads, client: reading)
+        let reader = ClientReads(reads)
         while page.phase != .stop, !client.isStopped {
             follow(client.outstanding + reads.outstanding)
             let now = trm_monotonic_nanoseconds()
             let isSending = isSending(at: now)
             var isBusy = false
             if isSending, reads.allowsCommands(after: issued) { isBusy = try submit(to: &client, now) }
-            if isSending, try reader.submit(now: now, commands: issued) { isBusy = true }
-            if reader.collect() { isBusy = true }
+            if isSending, try reader.submit(to: &reading, now: now, commands: issued) { isBusy = true }
+            if reader.collect(from: &reading) { isBusy = true }
             guard takeReplies(of: &client) == 0, !isBusy else { continue }
             let toNextRead = max(reads.nextIntended - min(reads.nextIntended, now), Self.gatherNanoseconds)
             let pause = isSending ? min(nanosecondsToNext(), toNextRead) : 1_000_000
             if reads.outstanding > 0 {
                 // The thread sleeps on one client only, so it has to look at the other one soon.
-                try reader.wait(nanoseconds: client.outstanding > 0 ? Self.gatherNanoseconds : pause)
+                try reading.wait(atMost: .nanoseconds(client.outstanding > 0 ? Self.gatherNanoseconds : pause))
             } else if client.outstanding > 0 {
                 try client.wait(atMost: .nanoseconds(pause))
             } else {
@@ -194,24 +183,27 @@ package final class ClientLoad: @unchecked Sendable {
 
     private func submit(to client: inout Client, _ now: UInt64) throws(TriremeError) -> Bool {
         try submit(at: now) { (count, tag) throws(TriremeError) in
-            guard sessions != nil else { return try submit(count, to: &client, tag: tag) }
-            return try submit(count, each: source.stride, in: &sessions!, to: &client, tag: tag)
+            guard sessions != nil else { return try staged.submit(count, to: &client, tag: tag) }
+            return try staged.offer(count) { (commands, length) throws(TriremeError) in
+                try sessions!.submit(commands, each: length, to: &client, tag: tag)
+            } singly: { (command, place) throws(TriremeError) in
+                try client.submit(command, id: sessions!.nextID, tag: tag + place)
+                sessions!.noteSubmitted(1)
+            }
         }
     }
     /// Whatever is due, as many commands as are written together. Returns whether the replica takes more at once.
     @inline(__always)
-    private func submit(at now: UInt64, _ submit: (_ count: Int, _ tag: UInt64) throws(TriremeError) -> (Int, Int))
+    private func submit(at now: UInt64, _ submit: (_ count: Int, _ tag: UInt64) throws(TriremeError) -> Int)
         throws(TriremeError) -> Bool
     {
-        if left == 0 { write() }
+        let left = staged.prepare()
         var count = left
         if interval > 0 { count = (0..<left).first { intended(issued + UInt64($0)) > now } ?? left }
         guard count > 0 else { return false }
         do {
             // In an open loop the number tells the intended time.
-            let (taken, bytes) = try submit(count, interval == 0 ? now : issued)
-            offset += bytes
-            left -= taken
+            let taken = try submit(count, interval == 0 ? now : issued)
             issued &+= UInt64(taken)
             return taken == count
         } catch {
@@ -219,67 +211,6 @@ package final class ClientLoad: @unchecked Sendable {
             return false
         }
     }
-    /// Returns how many were taken, and their bytes.
-    private func submit(_ count: Int, to client: inout some CommandSink & ~Copyable, tag: UInt64) throws(TriremeError)
-        -> (Int, Int)
-    {
-        let stride = source.stride
-        guard stride == 0 else {
-            let commands = UnsafeRawBufferPointer(start: memory + offset, count: count * stride)
-            let taken = try client.submit(commands, each: stride, tag: tag)
-            return (taken, taken * stride)
-        }
-        var (taken, bytes) = (0, 0)
-        while taken < count {
-            let command = memory + offset + bytes
-            let length = Int(command.loadUnaligned(as: UInt32.self).littleEndian)
-            do {
-                try client.submit(
-                    UnsafeRawBufferPointer(start: command + CommandLayout.headerBytes, count: length),
-                    tag: tag + UInt64(taken))
-            } catch {
-                guard taken > 0, error.code == .overloaded else { throw error }
-                break
-            }
-            taken += 1
-            bytes += CommandLayout.footprint(length)
-        }
-        return (taken, bytes)
-    }
-    /// The same in sessions.
-    private func submit(
-        _ count: Int, each stride: Int, in sessions: inout ClientSessions, to client: inout Client, tag: UInt64
-    ) throws(TriremeError) -> (Int, Int) {
-        let start = memory + offset
-        if stride > 0 {
-            let commands = UnsafeRawBufferPointer(start: start, count: count * stride)
-            let taken = try sessions.submit(commands, each: stride, to: &client, tag: tag)
-            return (taken, taken * stride)
-        }
-        var (taken, bytes) = (0, 0)
-        while taken < count {
-            let length = Int((start + bytes).loadUnaligned(as: UInt32.self).littleEndian)
-            let command = start + bytes + CommandLayout.headerBytes
-            do {
-                try client.submit(
-                    UnsafeRawBufferPointer(start: command, count: length), id: sessions.nextID, tag: tag + UInt64(taken)
-                )
-            } catch {
-                guard taken > 0, error.code == .overloaded else { throw error }
-                break
-            }
-            sessions.noteSubmitted(1)
-            taken += 1
-            bytes += CommandLayout.footprint(length)
-        }
-        return (taken, bytes)
-    }
-    private func write() {
-        left = min(Self.together, source.count(fitting: 65_536))
-        _ = source.fill(memory, count: left)
-        offset = 0
-    }
-
     private func takeReplies(of client: inout Client) -> Int {
         var meter = ReplyMeter(self)
         let taken = client.collect { meter.take($0, $1) }

@@ -1,59 +1,60 @@
-// A lane's reads through the public client. The thread of the lane's clients.
+// A lane's reads through a public client. The thread of the lane's clients.
 import CTrireme
 import Trireme
 
-/// It has a client of its own, because a read waits for the earlier commands of its client.
-struct ClientReads: ~Copyable {
-    /// Reads that are written, submitted and measured together.
-    private static let together = 256
-    private static let memoryBytes = 65_536
+/// What the reads need of a client, in a thread or in the reactor.
+protocol ReadSink: ~Copyable {
+    /// Returns how many it took.
+    mutating func submitReads(_ count: Int, of staged: inout StagedCommands) throws(TriremeError) -> Int
+    mutating func collectAnswers(_ body: (UInt64, Client.Outcome) -> Void) -> Int
+}
+
+extension Client: ReadSink {
+    mutating func submitReads(_ count: Int, of staged: inout StagedCommands) throws(TriremeError) -> Int {
+        try staged.offer(count) { (query, place) throws(TriremeError) in try submitRead(query, tag: place) }
+    }
+    @inline(__always) mutating func collectAnswers(_ body: (UInt64, Outcome) -> Void) -> Int { collect(body) }
+}
+extension AgentClient: ReadSink {
+    mutating func submitReads(_ count: Int, of staged: inout StagedCommands) throws(TriremeError) -> Int {
+        try staged.submitReads(count, to: &self)
+    }
+    @inline(__always) mutating func collectAnswers(_ body: (UInt64, Client.Outcome) -> Void) -> Int { collect(body) }
+}
+
+/// It needs a client of its own, because a read waits for the earlier commands of its client.
+final class ClientReads {
     /// So many fit into a client's queue, which therefore seldom refuses one.
     private static let outstandingMaximum = 12_288
 
     private let load: ReadLoad
-    private var client: Client
-    // Reads that are written and not submitted yet.
-    private let memory = UnsafeMutableRawPointer.allocate(byteCount: Self.memoryBytes, alignment: 64)
-    private var offset = 0
-    private var left = 0
+    @exclusivity(unchecked) private var staged: StagedCommands
 
-    init(_ load: ReadLoad, client: consuming Client) {
+    init(_ load: ReadLoad) {
         self.load = load
-        self.client = client
+        staged = StagedCommands(load.queries, together: 256)
     }
-    deinit { memory.deallocate() }
 
     /// Submits reads that are due. Returns whether there were any that the replica took.
-    mutating func submit(now: UInt64, commands: UInt64) throws(TriremeError) -> Bool {
-        if left == 0 {
-            left = min(Self.together, load.queries.count(fitting: Self.memoryBytes))
-            _ = load.queries.fill(memory, count: left)
-            offset = 0
+    func submit(to client: inout some ReadSink & ~Copyable, now: UInt64, commands: UInt64) throws(TriremeError) -> Bool
+    {
+        let count = min(
+            staged.prepare(), load.due(now: now, commands: commands), Self.outstandingMaximum - load.outstanding)
+        do {
+            let taken = count > 0 ? try client.submitReads(count, of: &staged) : 0
+            load.noteSent(taken, now: now)
+            return taken > 0
+        } catch {
+            guard error.code == .overloaded else { throw error }
+            return false
         }
-        let count = min(left, load.due(now: now, commands: commands), Self.outstandingMaximum - load.outstanding)
-        var taken = 0
-        while taken < count {
-            let length = Int(memory.loadUnaligned(fromByteOffset: offset, as: UInt32.self).littleEndian)
-            do {
-                try client.submitRead(
-                    UnsafeRawBufferPointer(start: memory + offset + CommandLayout.headerBytes, count: length), tag: 0)
-            } catch {
-                guard error.code == .overloaded else { throw error }
-                break
-            }
-            taken += 1
-            offset += CommandLayout.footprint(length)
-        }
-        left -= taken
-        load.noteSent(taken, now: now)
-        return taken > 0
     }
 
     /// Takes the outcomes that have arrived. Returns whether there were any.
-    mutating func collect() -> Bool {
+    func collect(from client: inout some ReadSink & ~Copyable) -> Bool {
         let load = load
         var answered = 0
-        let taken = client.collect { _, outcome in
+        let taken = client.collectAnswers { _, outcome in
             guard case .reply(let answer) = outcome else { return }
             if answer.count != load.answerBytes { load.noteWrongAnswer() }
             answered += 1
@@ -64,6 +65,4 @@ struct ClientReads: ~Copyable {
         load.noteOutcomes(answered, areAnswered: true, now: now)
         return true
     }
-
-    mutating func wait(nanoseconds: UInt64) throws(TriremeError) { try client.wait(atMost: .nanoseconds(nanoseconds)) }
 }

@@ -1,6 +1,5 @@
-import Trireme
 // When a lane's reads are due, and how long they took. The thread of the lane's clients; nothing is allocated after start.
-import TriremeRuntime
+import Trireme
 
 /// How a benchmark's reads are served.
 package enum BenchReadPath: String, Codable, Sendable {
@@ -119,35 +118,4 @@ package final class ReadLoad {
 
     /// An answer had another length than ``answerBytes``.
     func noteWrongAnswer() { page.hasWrongAnswer = true }
-}
-
-/// Submits a lane's reads in the reactor, written straight into their queue.
-final class ReactorReads {
-    private static let chunkBytes = 16_384
-
-    let load: ReadLoad
-    @exclusivity(unchecked) private var feed: ReadFeed
-
-    init(_ load: ReadLoad, windowBatches: Int) {
-        self.load = load
-        feed = ReadFeed(windowBatches: windowBatches)
-    }
-    var queues: ReadQueues { feed.queues }
-
-    /// Submits the reads that are due, as far as there is room.
-    func submit(now: UInt64, commands: UInt64) {
-        let due = load.due(now: now, commands: commands)
-        var taken = 0
-        while taken < due {
-            let count = min(due - taken, load.queries.count(fitting: Self.chunkBytes))
-            guard feed.append(bytesMaximum: Self.chunkBytes, { load.queries.fill($0, count: count) }) else { break }
-            taken += count
-        }
-        load.noteSent(taken, now: now)
-    }
-
-    func noteAnswers(_ count: Int, replies: UnsafeRawBufferPointer, now: UInt64) {
-        if replies.count != count * CommandLayout.footprint(load.answerBytes) { load.noteWrongAnswer() }
-        load.noteOutcomes(count, areAnswered: true, now: now)
-    }
 }

@@ -102,8 +102,6 @@ package struct ReadService: Sendable {
 /// What a load runs against: its state machine, and commands for it.
 package struct BenchService: Sendable {
     package let name: String
-    /// Whether its replies have any bytes.
-    package let wantsReplies: Bool
     /// Least bytes of a command.
     package let commandBytesMinimum: Int
     /// Memory that its state is given at the start.
@@ -114,13 +112,12 @@ package struct BenchService: Sendable {
 
     /// - Parameter machine: makes one in its initial state.
     package init<Machine: PartitionedStateMachine & ~Copyable & SendableMetatype>(
-        name: String, wantsReplies: Bool, commandBytesMinimum: Int, stateBytes: Int,
+        name: String, commandBytesMinimum: Int, stateBytes: Int,
         machine: @escaping @Sendable () -> Machine, source: @escaping @Sendable (Int, Int) -> any LoadSource,
         reads: ReadService
     ) {
         self.reads = reads
         self.name = name
-        self.wantsReplies = wantsReplies
         self.commandBytesMinimum = commandBytesMinimum
         self.stateBytes = stateBytes
         self.machine = { page, partitions in
@@ -139,7 +136,7 @@ package struct BenchService: Sendable {
     /// The same with computing that each command costs beside, for state machines that do more than this one.
     package static func counting(_ labour: Labour) -> BenchService {
         BenchService(
-            name: "counter", wantsReplies: false, commandBytesMinimum: CounterCommand.bytesMinimum,
+            name: "counter", commandBytesMinimum: CounterCommand.bytesMinimum,
             stateBytes: CounterTable.bytes, machine: { Counter(labour) },
             source: { CounterSource(lane: $0, commandBytes: $1) },
             // A key that was never written has the sum 0, so none needs to be written first.

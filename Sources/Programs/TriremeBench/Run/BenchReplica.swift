@@ -67,20 +67,17 @@ package struct BenchReplica {
             if let networkNamespace { try NetworkNamespaces.enter(networkNamespace) }
             let page = try BenchPage(path: pagePath)
             let (source, reads) = (commands(), reads(page))
-            let plan = plan
             var logger = Logger(label: "trireme")
             if isQuiet { logger.logLevel = .warning }
             let host = try ReplicaHost.start(
                 configuration, replica: replica, dataDirectory: dataDirectory, format: true,
                 machine: service.machine(page, configuration.partitions),
                 diskDelayNanoseconds: diskDelayNanoseconds,
-                load: clients != .inprocess
-                    ? nil
-                    : { pool in
-                        LoadGateway(
-                            page: page, source: source, plan: plan, payloadBytes: pool.payloadBytes, reads: reads)
-                    }, countersPath: countersPath,
+                countersPath: countersPath,
                 replicasHere: replicasHere ?? configuration.members.count, logger: logger)
+            if clients == .inprocess {
+                try AgentLoad(page: page, source: source, plan: plan, reads: reads).start(at: host)
+            }
             let worker: Workers.Worker<Void>? =
                 switch clients {
                 case .inprocess: nil

@@ -167,7 +167,7 @@ package struct RecoveryBench {
             try ReplicaHost.start(
                 configuration, replica: 0, dataDirectory: path, format: format,
                 machine: StateMachines(Counter()),
-                load: nil, countersPath: nil, replicasHere: 1)
+                countersPath: nil, replicasHere: 1)
         }
         var load = CounterLoad(lane: 0, commandBytes: Self.commandBytes)
         let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: 64 * Self.commandBytes, alignment: 64)

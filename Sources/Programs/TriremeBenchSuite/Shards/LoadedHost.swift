@@ -38,11 +38,9 @@ package struct LoadedHost: Sendable {
         let replica = try ReplicaHost.start(
             part.configuration, replica: part.member, dataDirectory: part.directory, format: true,
             machine: service.machine(page, 1),
-            load: {
-                LoadGateway(
-                    page: page, source: service.source(part.member, Self.commandBytes), plan: LoadPlan(),
-                    payloadBytes: $0.payloadBytes)
-            }, countersPath: counters(of: part.shard), placement: part.placement, logger: part.logger(logger))
+            countersPath: counters(of: part.shard), placement: part.placement, logger: part.logger(logger))
+        try AgentLoad(page: page, source: service.source(part.member, Self.commandBytes), plan: LoadPlan()).start(
+            at: replica)
         page.isReady = true
         return replica
     }

@@ -80,16 +80,14 @@ package final class StateCluster {
         let filling = format && replica < lanes ? first..<(replica == lanes - 1 ? keys : first + part) : 0..<0
         let source = service.source(replica, keys, options.valueBytes, filling)
         let plan = LoadPlan(
-            offset: Double(replica) / Double(lanes), isActive: replica < lanes, wantsReplies: true)
+            offset: Double(replica) / Double(lanes), isActive: replica < lanes)
         try FileManager.default.createDirectory(atPath: path(replica), withIntermediateDirectories: true)
-        hosts[replica] = try ReplicaHost.start(
+        let host = try ReplicaHost.start(
             configuration, replica: replica, dataDirectory: path(replica), format: format,
             machine: service.machine(watch),
-            load: { pool in
-                LoadGateway(
-                    page: page, source: source, plan: plan, payloadBytes: pool.payloadBytes,
-                    recorder: { watch.recorder })
-            }, countersPath: path(replica) + "/counters", replicasHere: options.replicas)
+            countersPath: path(replica) + "/counters", replicasHere: options.replicas)
+        hosts[replica] = host
+        try AgentLoad(page: page, source: source, plan: plan, recorder: { watch.recorder }).start(at: host)
     }
     private func path(_ replica: Int) -> String { "\(directory)/\(replica)" }
     package func stop(_ replica: Int) {

@@ -137,7 +137,7 @@ final class ServedHost: HostRunner {
                     : "shard \(shard) has not closed its files yet: try again, or restart the host if its disk hangs")
         }
         let file = try adoptFile()
-        let parts = try HostPlan(file, host: id, dataDirectory: path).parts
+        let parts = try HostPlan.reserving(file, host: id, dataDirectory: path).parts
         guard let part = parts.first(where: { $0.shard == shard }) else {
             throw CLIError(
                 "\(source) and the directory do not give host \(id) a shard \(shard): run trireme member add, and try again in a moment"
@@ -163,7 +163,7 @@ final class ServedHost: HostRunner {
     func reload(founding: Int?) throws -> [Int] {
         guard !isEnding else { throw CLIError("host \(id) is ending") }
         let file = try adoptFile(founding: founding)
-        let parts = try HostPlan(file, host: id, dataDirectory: path).parts
+        let parts = try HostPlan.reserving(file, host: id, dataDirectory: path).parts
         if let part = parts.first(where: { $0.shard == founding }), supervisor[part.shard]?.isClaimed != true,
             sharding.base.intent(for: part.shard) == nil
         {

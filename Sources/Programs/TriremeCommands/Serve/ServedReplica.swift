@@ -56,7 +56,7 @@ struct ServedReplica: Sendable {
         do {
             host = try ReplicaHost.start(
                 configuration, replica: id, dataDirectory: directory, format: mode == .format, joins: mode == .join,
-                machine: .keyValue(configuration, figures, signal: shard.map { $0.signals[$0.id] }), load: nil,
+                machine: .keyValue(configuration, figures, signal: shard.map { $0.signals[$0.id] }),
                 countersPath: directory + "/counters",
                 placement: placement, logger: logger,
                 beforeVoting: { [shard] in shard?.incarnation.beforeVoting() },
@@ -114,7 +114,7 @@ struct ServedReplica: Sendable {
     private func listen(
         at addresses: [String], _ port: UInt16, for host: ReplicaHost, _ figures: [KeyValueFigures]
     ) throws -> RespServer {
-        guard let clients = host.clients else { preconditionFailure("a replica without client ports") }
+        let clients = host.clients
         var settings = RespConfiguration()
         (settings.access, settings.figures) = (access, figures)
         (settings.cluster, settings.sessions) = (host.cluster, configuration.sessions)

@@ -54,6 +54,7 @@ package final class Witness {
         }
         switch kind {
         case .status: if let status = StatusMessage.decode(body, members: founders) { heard(status, from: from) }
+        case .shortVote: if let vote = ShortVote.decode(body) { heard(vote, from: from) }
         case .propose: if let proposal = Propose.decode(body, members: founders) { heard(proposal, from: from) }
         case .turnOrder: if let order = TurnOrder.decode(body) { heard(order, from: from) }
         case .close:
@@ -85,10 +86,14 @@ package final class Witness {
         func count(_ name: Proposal) { if frozenCounts(from, for: name.slot) { proposals[name]?.voters.insert(from) } }
         if kind == .propose, let proposal = Propose.decode(body, members: founders) { heard(proposal, from: from) }
         if kind == .turnOrder, let order = TurnOrder.decode(body) { heard(order, from: from) }
-        if kind == .status, let status = StatusMessage.decode(body, members: founders) {
-            for slot in stride(from: status.votes.first, through: status.votes.last, by: 1) {
-                count(Proposal(slot: slot, ballot: status.votes.ballot, half: .classic))
+        func count(_ run: VoteRun) {
+            for slot in stride(from: run.first, through: run.last, by: 1) {
+                count(Proposal(slot: slot, ballot: run.ballot, half: .classic))
             }
+        }
+        if kind == .shortVote, let vote = ShortVote.decode(body) { count(vote.votes) }
+        if kind == .status, let status = StatusMessage.decode(body, members: founders) {
+            count(status.votes)
             for i in 0..<status.marks.count {
                 let mark = status.marks.values[i]
                 guard let half = mark.half else { continue }
@@ -151,7 +156,8 @@ package final class Witness {
         // Where the others cannot decide without it, it runs a ballot of its own for the open slots.
         let isNeeded = epochs?.quorums(from: 1).contains { !$0.mayLose(MemberSet([from.index])) } ?? false
         referee.demand(
-            kind != .promise && (kind != .prepare || isNeeded) && status?.votes.isEmpty != false && !echoes
+            kind != .promise && kind != .shortVote && (kind != .prepare || isNeeded) && status?.votes.isEmpty != false
+                && !echoes
                 && status?.marks.count ?? 0 == 0,
             "replica \(from) has forgotten what it said, and \(status == nil ? "takes part in a ballot" : "votes or echoes")"
         )
@@ -259,22 +265,28 @@ package final class Witness {
         referee.demand(
             status.votes.last <= status.highestVoted,
             "replica \(from) reports a vote for slot \(status.votes.last) above its highest, \(status.highestVoted)")
-        noteVotes(status, from: from)
-        told[from.index].votedIn = status.votes.ballot
-        told[from.index].votedLast = status.votes.last
+        if before.number.generation != status.number.generation { told[from.index].votedLast = 0 }
+        noteVotes(status.votes, from: from)
+    }
+
+    private func heard(_ vote: ShortVote, from: ReplicaID) {
+        referee.demand(
+            vote.after == told[from.index].number,
+            "replica \(from) sends a short vote after status \(vote.after), which is not its last")
+        epochs?.noteAcceptor(from, in: vote.votes.ballot.epoch, "votes")
+        noteVotes(vote.votes, from: from)
     }
 
     /// A vote once reported stays, and implies possession: ``checkPossession(of:passed:isDurable:)``.
-    private func noteVotes(_ status: StatusMessage, from: ReplicaID) {
-        let before = told[from.index]
-        let isSameRun = before.votedIn == status.votes.ballot && before.number.generation == status.number.generation
-        let first = isSameRun ? max(status.votes.first, before.votedLast + 1) : status.votes.first
-        guard first <= status.votes.last else { return }
-        for slot in first...status.votes.last {
-            let place = Place(ballot: status.votes.ballot)
+    private func noteVotes(_ run: VoteRun, from: ReplicaID) {
+        let first = told[from.index].votedIn == run.ballot ? max(run.first, told[from.index].votedLast + 1) : run.first
+        (told[from.index].votedIn, told[from.index].votedLast) = (run.ballot, run.last)
+        guard first <= run.last else { return }
+        for slot in first...run.last {
+            let place = Place(ballot: run.ballot)
             checkClosed(slot, place, from: from)
             told[from.index].votes[slot] = max(told[from.index].votes[slot] ?? .none, place)
-            let name = Proposal(slot: slot, ballot: status.votes.ballot, half: .classic)
+            let name = Proposal(slot: slot, ballot: run.ballot, half: .classic)
             proposals[name]?.voters.insert(from)
             guard let entry = proposals[name]?.entry, entry.kind == .cut else { continue }
             told[from.index].newVotes.append((slot, entry.cut))

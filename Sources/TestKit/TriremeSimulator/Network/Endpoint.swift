@@ -80,6 +80,8 @@ package final class Endpoint {
         }
         handed?.removeAll { $0.frame == address }
     }
+    func takeBuffer() -> UInt32? { port?.free.pop()?.number ?? (empty.isEmpty ? nil : empty.removeFirst().buffer) }
+
     /// From now on it is known which frames hold batches.
     func watchFrames(writtenBy image: DiskImage) {
         handed = []
@@ -176,6 +178,7 @@ package struct SimulatedNetwork: Network, ~Copyable {
     package mutating func provide(buffer: UInt32, at address: UnsafeMutableRawPointer) {
         endpoint.provide(buffer, at: address)
     }
+    package mutating func takeBuffer() -> UInt32? { endpoint.takeBuffer() }
     package var wantsBuffers: Bool { endpoint.wantsBuffers }
     package var level: UInt8 {
         get { endpoint.level }

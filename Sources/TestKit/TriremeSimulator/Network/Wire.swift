@@ -148,6 +148,9 @@ package final class Wire {
         demand(
             kind.rawValue >= 16 || kind == .rateAdvice || kind == .receipt || kind == .slowLinks,
             "replica \(from.replica) sends a \(kind), which is the transport's")
+        if kind == .loneBatch, let lone = LoneBatch.decode(body) {
+            _ = watch(lone.batch, lone.payload, from: from, to: nil)
+        }
         kinds[Int(kind.rawValue)] += 1
         if from.isSuperseded {
             witness.sentAfterThaw(kind, body, from: from.replica)

@@ -8,6 +8,7 @@ final class SteadyLoad: Gateway, Application {
     var payloadBytes: Int = Limits.batchBytesMaximum - Limits.headerBytes
     /// The payload of the own batches that were executed.
     private(set) var answeredBytes: Int = 0
+    var hasSubscribers: Bool = false
     private(set) var stateDigest: UInt64 = 0
     private let snapshotBytes: Int
     private var snapshot: (digest: UInt64, offset: Int) = (0, 0)

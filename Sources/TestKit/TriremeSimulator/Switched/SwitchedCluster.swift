@@ -127,6 +127,8 @@ package final class SwitchedCluster {
             wake(id, at: queue.now)
         }
     }
+    package func subscribe(at id: Int) { members[id].load.hasSubscribers = true }
+
     /// Loses the datagrams for which `rule` holds. It gets the kind, the sender and the receiver. All packets of batches count as fragments.
     package func drop(where rule: ((DatagramKind, Int, Int) -> Bool)?) {
         wire.drops = rule.map { rule in { rule($0.kind, $0.from.index, $1) } }

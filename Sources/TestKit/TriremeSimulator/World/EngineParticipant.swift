@@ -206,6 +206,7 @@ extension Scenario {
         settings.catchUpLinkBytesPerSecond = catchUpLinkBytesPerSecond
         settings.catchUpPercent = file.catchUpPercent
         settings.scrubNanoseconds = scrubNanoseconds
+        settings.prefersLoneBatches = self.seed % 3 == 0 && mix != .distant
         settings.readmissionPauseSeconds = 0
         settings.refuseAfterNanoseconds = refuseAfterNanoseconds
         settings.refusesWhenDiverged = refusesWhenDiverged
@@ -234,6 +235,7 @@ extension Scenario {
         options.writesInFlight = writesInFlight
         // Scenarios with more writes are there for the orders in which they end.
         if writesInFlight > 2 { options.overlapBytes = .max }
+        options.findsDepth = writesInFlight == 2
         options.bytesPerWrite = 65_536
         options.queuedRecords = 512
         options.itemPages = 192

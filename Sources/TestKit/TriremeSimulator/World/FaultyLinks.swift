@@ -4,7 +4,7 @@ import TriremeCore
 package struct FaultyLinks: Sendable, CustomStringConvertible {
     package enum Rule: Sendable {
         case longer(than: Int)
-        /// A batch stands for its fragments too.
+        /// A batch stands for its fragments and for lone batches too, and a status for short votes.
         case kinds([DatagramKind])
         case share(percent: UInt64)
     }
@@ -38,6 +38,10 @@ package struct FaultyLinks: Sendable, CustomStringConvertible {
         "\(direction) links that drop \(rule)".replacing("TriremeCore.DatagramKind.", with: "")
     }
 
+    private static func family(of kind: DatagramKind) -> DatagramKind {
+        kind == .fragment || kind == .loneBatch ? .batch : kind == .shortVote ? .status : kind
+    }
+
     /// Returns the member that has them from now on.
     @discardableResult package func begin(in world: World) -> Int {
         let members = world.members
@@ -50,7 +54,7 @@ package struct FaultyLinks: Sendable, CustomStringConvertible {
             else { return false }
             return switch rule {
             case .longer(let bytes): datagram.message.count > bytes
-            case .kinds(let kinds): kinds.contains(datagram.kind == .fragment ? .batch : datagram.kind)
+            case .kinds(let kinds): kinds.contains(Self.family(of: datagram.kind))
             case .share(let percent): random.below(100) < percent
             }
         }

@@ -86,5 +86,6 @@ final class CheckedHost: Application {
     func omitEntriesFromSnapshot() { host.omitEntriesFromSnapshot() }
     func snapshotBecameDurable() { host.snapshotBecameDurable() }
     func beginRestore() throws { try host.beginRestore() }
+    var hasSubscribers: Bool { host.hasSubscribers }
     func executionTurnEnded() { host.executionTurnEnded() }
 }

@@ -1,6 +1,7 @@
 // The load generator under a clock that the test moves.
 import Foundation
 import Testing
+import Trireme
 import TriremeBench
 import TriremeRuntime
 
@@ -12,29 +13,43 @@ private final class Rig {
     let clock = HandClock()
     let page: BenchPage
     let pool = BufferPool(batchBytes: 8_192, own: 8, receive: 1, reserve: 1)
-    let gateway: LoadGateway
+    let gateway: ClientGateway
+    private var client: AgentClient
     private let path: String
 
     init(_ plan: LoadPlan) throws {
         path = FileManager.default.temporaryDirectory.path + "/trireme-load-\(UUID().uuidString)"
         page = try BenchPage(path: path)
-        let clock = clock
-        gateway = LoadGateway(
-            page: page, source: CounterSource(lane: 0, commandBytes: 64), plan: plan, payloadBytes: pool.payloadBytes,
-            clock: { clock.now })
+        gateway = ClientGateway(pool: pool, windowBatches: 2, wake: {})
+        let port = try #require(gateway.makePort(capacity: 1 << 20))
+        client = AgentClient(Client(port: port, capacity: 1 << 20, largestCommandBytes: 4_096))
+        let load = AgentLoad(page: page, source: CounterSource(lane: 0, commandBytes: 64), plan: plan)
+        gateway.turnEnded()
+        gateway.agents.clock = { [clock] in clock.now }
+        _ = gateway.agents.add(
+            AgentSeat(port: port, descriptor: -1) { [unowned self] turn in
+                client.turn = turn
+                load.work(&client)
+                turn = client.turn
+            })
         page.startNanoseconds = clock.now
         page.phase = .measure
     }
     deinit { try? FileManager.default.removeItem(atPath: path) }
 
-    func poll(mustSeal: Bool) -> Submission? { gateway.poll(now: clock.now, mustSeal: mustSeal, pool: pool) }
+    func poll(mustSeal: Bool) -> Submission? {
+        gateway.agents.beginTurn()
+        gateway.agents.offerRoom()
+        return gateway.poll(now: clock.now, mustSeal: mustSeal, pool: pool)
+    }
     func execute(_ submission: Submission) {
         _ = pool.drop(submission.buffer, .filling)
         gateway.executed(count: submission.count, replies: UnsafeRawBufferPointer(start: nil, count: 0), at: .none)
+        gateway.agents.deliverOutcomes()
     }
 }
 
-@Suite struct LoadGatewayTests {
+@Suite struct AgentLoadTests {
     private let full = (8_192 - 128) / 64
 
     @Test func aClosedLoopSealsFullBatchesAndMeasuresFromSealing() throws {
@@ -46,7 +61,7 @@ private final class Rig {
         #expect(rig.page.answered == UInt64(full))
         #expect(rig.page.latencyCounts.total == UInt64(full))
         #expect(abs(rig.page.latencyCounts.microseconds(at: 0.5) - 250) < 3)
-        #expect(rig.gateway.nextDue(now: rig.clock.now) == .max)
+        #expect(rig.gateway.agents.dueAt == .max)
     }
 
     @Test func aClosedLoopStopsWhenBuffersDo() throws {
@@ -60,12 +75,12 @@ private final class Rig {
         // Commands 0 to 10 are meant for 0, 1, … 10 µs.
         rig.clock.now += 10_500
         #expect(rig.poll(mustSeal: false) == nil)
-        #expect(rig.gateway.pendingSince == rig.clock.now - 10_500)
         let batch = try #require(rig.poll(mustSeal: true))
         #expect(batch.count == 11)
         #expect(rig.poll(mustSeal: true) == nil)
         #expect(rig.gateway.pendingSince == nil)
-        #expect(rig.gateway.nextDue(now: rig.clock.now) == rig.clock.now + 500)
+        rig.execute(batch)
+        #expect(rig.gateway.agents.dueAt == rig.clock.now + 500)
     }
 
     @Test func anOpenLoopMeasuresFromIntendedTimesAndOmitsNothing() throws {
@@ -90,7 +105,7 @@ private final class Rig {
     @Test func lanesAlternate() throws {
         let rig = try Rig(LoadPlan(commandsPerSecond: 1_000, offset: 0.5))
         #expect(rig.poll(mustSeal: true) == nil)
-        #expect(rig.gateway.nextDue(now: rig.clock.now) == rig.clock.now + 500_000)
+        #expect(rig.gateway.agents.dueAt == rig.clock.now + 500_000)
         rig.clock.now += 500_000
         #expect(rig.poll(mustSeal: true)?.count == 1)
     }
@@ -102,7 +117,7 @@ private final class Rig {
         #expect(rig.poll(mustSeal: true) == nil)
         #expect(!rig.page.isDrained)
         rig.execute(batch)
-        rig.gateway.turnEnded()
+        rig.gateway.agents.beginTurn()
         #expect(rig.page.isDrained)
     }
 
@@ -110,7 +125,7 @@ private final class Rig {
         let rig = try Rig(LoadPlan(isActive: false))
         #expect(rig.poll(mustSeal: true) == nil)
         rig.page.phase = .drain
-        rig.gateway.turnEnded()
+        rig.gateway.agents.beginTurn()
         #expect(rig.page.isDrained)
     }
 
@@ -119,16 +134,16 @@ private final class Rig {
         rig.clock.now += 100_000
         let batch = try #require(rig.poll(mustSeal: true))
         rig.page.phase = .drain
-        rig.gateway.turnEnded()
+        rig.gateway.agents.beginTurn()
         #expect(!rig.page.isDrained)
         rig.execute(batch)
-        rig.gateway.turnEnded()
+        rig.gateway.agents.beginTurn()
         #expect(rig.page.isDrained)
         // One command each millisecond from now on, although 101 were sent before.
         rig.page.commandsPerSecond = 1_000
         rig.page.startNanoseconds = rig.clock.now
         rig.page.load = 1
-        rig.gateway.turnEnded()
+        rig.gateway.agents.beginTurn()
         #expect(!rig.page.isDrained, "what was drained is the load before")
         rig.page.phase = .measure
         rig.clock.now += 2_500_000
@@ -136,7 +151,7 @@ private final class Rig {
         #expect(next.count == 3)
         rig.execute(next)
         rig.page.phase = .drain
-        rig.gateway.turnEnded()
+        rig.gateway.agents.beginTurn()
         #expect(rig.page.isDrained)
         // A closed loop after it.
         rig.page.commandsPerSecond = 0
