@@ -299,7 +299,7 @@ public final class Replica: Sendable {
     /// - Parameters:
     ///   - descriptor: leads to a call whenever it is readable. For several sockets, pass an epoll descriptor.
     ///   - work: called in each turn of the reactor before a batch is sealed, and again when outcomes have come. It must never block: the
-    ///     replica stands still meanwhile.
+    ///     replica stalls meanwhile.
     /// - Throws: as ``client(outstanding:durability:)``, and `overloaded` beyond 16 agents.
     @discardableResult public func startAgent(
         watching descriptor: Int32? = nil, outstanding: Int = 16_384, durability: ReplyDurability = .quorum,

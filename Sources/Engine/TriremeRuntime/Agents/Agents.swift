@@ -113,7 +113,7 @@ public final class Agents: @unchecked Sendable {
         warnAt = now + Self.repeatNanoseconds
         tell?(
             .warning(
-                "agent: one call took \(took / 1_000_000) ms, and the replica stood still meanwhile; an agent must not wait for a lock, a socket or a file, and needs a CPU of its own"
+                "agent: one call took \(took / 1_000_000) ms, and the replica stalled meanwhile; an agent must not wait for a lock, a socket or a file, and needs a CPU of its own"
             ))
     }
 
