@@ -142,7 +142,6 @@ package final class ReplicaHost: Sendable {
                 observer: ReplicaNarrator(
                     members: options.engine.core.members, notes: [place] + options.machineWarnings, tell: log.tell),
                 onEnd: {
-                    if options.shard != nil { RunningShards[dataDirectory] = nil }
                     OutgrownMark(in: dataDirectory).note(failure: $0?.description)
                     made.clients?.shut()
                     relay.post { feeds.close() }

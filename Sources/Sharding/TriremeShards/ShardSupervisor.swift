@@ -1,5 +1,6 @@
-// The shards of one host, in the library and in `trireme serve`: which may start, which run, and why the others do not. Any thread.
 import Synchronization
+// The shards of one host, in the library and in `trireme serve`: which may start, which run, and why the others do not. Any thread.
+import TriremePlacement
 import TriremeServer
 
 /// It has the host's directory and client ports, and no thread. Its owner runs each replica, and reports through an ``Incarnation``.
@@ -36,6 +37,8 @@ package final class ShardSupervisor: Sendable {
         /// It holds the directory's lock; `nil` once the host has stopped.
         var directory: HostDirectory?
         var incarnations: Int = 0
+        /// The directories of the shards that keep their CPUs, also between two replicas.
+        var placed: Set<String> = []
 
         mutating func nextIncarnation() -> Int {
             incarnations += 1
@@ -134,6 +137,7 @@ package final class ShardSupervisor: Sendable {
             }
             guard let directory = state.directory else { throw stopped }
             let number = state.nextIncarnation()
+            state.placed.insert(part.directory)
             state.slots[part.shard] = Slot(status: Status(id: part.shard), incarnation: number, former: last?.replica)
             return Incarnation(part: part, intent: intent, number: number, supervisor: self, directory: directory)
         }
@@ -141,7 +145,10 @@ package final class ShardSupervisor: Sendable {
 
     /// Refuses further starts and commands. The caller stops the replicas and the listeners, and keeps the directory until then.
     @discardableResult package func retire() -> (replicas: [Replica], directory: HostDirectory?) {
-        state.withLock { ($0.slots.values.compactMap { $0.replica ?? $0.former }, $0.directory.take()) }
+        state.withLock { state in
+            for directory in exchange(&state.placed, with: []) { RunningShards[directory] = nil }
+            return (state.slots.values.compactMap { $0.replica ?? $0.former }, state.directory.take())
+        }
     }
 
     private func note(_ failure: TriremeError, of shard: Int, incarnation: Int) -> Bool {

@@ -23,6 +23,8 @@ package struct LoneBatches {
     private let isEager: Bool
     /// From the first to the last own batch that has travelled only as a lone one. Some may be executed by now.
     package private(set) var sequences: ClosedRange<UInt64>?
+    /// The last batch that has left as a lone one, also after a setback. Its cut and its votes have no receipts.
+    package private(set) var lastSent: UInt64 = 0
     /// When the next of them should be back from the sequencer; `.max` once all are.
     package private(set) var dueAt: UInt64 = .max
     private var timeout: UInt64 = 0
@@ -56,6 +58,7 @@ package struct LoneBatches {
         _ sent: UInt64, to sequencer: ReplicaID, index: LogIndex, roundTrip: UInt64?, now: UInt64
     ) {
         assert(sent > sequences?.upperBound ?? 0, "a lone batch was sent twice")
+        lastSent = sent
         (sequences, self.index, self.sequencer) = ((sequences?.lowerBound ?? sent)...sent, index, sequencer)
         penalty = max(Self.penalties.lowerBound, penalty - penalty / 16 - 1)
         guard let roundTrip else { return }

@@ -149,7 +149,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     private mutating func probeTail(_ packets: PacketTransport) {
         // Under load the receipts find a loss, but lone batches have none.
-        let isLight = own.inFlight <= OwnLane.fewBatches || lone.sequences?.upperBound ?? 0 > own.executed
+        let isLight = own.inFlight <= OwnLane.fewBatches || lone.lastSent > own.executed
         let isWaiting =
             isLight && (core.awaitsVotes || !own.isDecided(core: core))
             && packets.linkBytesPerSecond == 0
