@@ -107,7 +107,7 @@ let sharding = layer(
     module(
         "TriremeShards", "CTrireme", "CTriremeSockets", "Trireme", "TriremeClient", "TriremeClientProtocol",
         "TriremeControl", "TriremeExecution", "TriremePlacement", "TriremeRuntime", "TriremeServer", "TriremeStorage",
-        "TriremeWire",
+        "TriremeText", "TriremeWire",
         encryption, logging))
 
 /// Keys, TLS and users. Only the trait Encryption builds them.

@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import dataclasses
+import itertools
 import json
 import pathlib
 import random
@@ -141,10 +142,10 @@ def p99(times: list[Span], span: Span) -> float:
     return found[len(found) * 99 // 100]
 
 
-def move(cluster: Cluster, target: int, size: int) -> Span:
+def move(cluster: Cluster, target: int, size: int, ranges: str = str(resp.range_of(MOVING))) -> Span:
     """It lasts until the source has removed the keys."""
     begin, before = time.monotonic(), cluster.used_bytes(1 - target)
-    subprocess.run([namespaces.TRIREME, "shard", "move", "--ranges", str(resp.range_of(MOVING)), "--to", str(target), "--data", cluster.folder / "0"],
+    subprocess.run([namespaces.TRIREME, "shard", "move", "--ranges", ranges, "--to", str(target), "--data", cluster.folder / "0"],
                    check=True, stdout=subprocess.DEVNULL)
     while cluster.used_bytes(1 - target) > before - 0.99 * size:
         time.sleep(0.1)
@@ -178,3 +179,19 @@ def measure(folder: pathlib.Path, case: Case, rounds: int, replicas: int) -> Fig
         figures.calm_p99_milliseconds.append(p99(others[0] + others[1], resting))
         figures.p99_ratios.append(p99(others[0] + others[1], moving) / figures.calm_p99_milliseconds[-1])
     return figures
+
+
+def measure_idle(folder: pathlib.Path, tag: str, rounds: int, replicas: int) -> list[float]:
+    """MB/s of each move of 200 MB without clients. Without a tag, the keys are in all 8,192 ranges of their shard."""
+    cluster, rates = Cluster(folder, replicas), []
+    keys = list(itertools.islice((key for key in map(lambda number: f"{tag}{number}", itertools.count()) if resp.range_of(key) < 8192), 1_000_000))
+    with cluster.running():
+        connection = resp.Connection(cluster.node(0), 60)
+        for first in range(0, len(keys), 200):
+            connection.ask("MSET", *(word for key in keys[first:first + 200] for word in (key, "v" * 200)))
+        size = cluster.used_bytes(0)
+        for number in range(rounds):
+            time.sleep(3)
+            begin, end = move(cluster, 1 - number % 2, size, str(resp.range_of(tag)) if tag else "0-8191")
+            rates.append(200 / (end - begin))
+    return rates

@@ -71,13 +71,17 @@ def measure_transactions_apart(folder: pathlib.Path, rounds: int) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    names = [case.name for case in large_moves.CASES] + ["transactions"]
+    names = [case.name for case in large_moves.CASES] + ["idle", "transactions"]
     parser.add_argument("--rounds", type=int, default=5, help="of each figure (5)")
     parser.add_argument("--replicas", type=int, default=1, choices=[1, 3], help="of each shard while ranges move (1)")
     parser.add_argument("--only", nargs="+", default=names, choices=names, metavar="PART", help=", ".join(names))
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     measure_moves(options.rounds, options.replicas, options.only)
+    for tag in [large_moves.MOVING, ""] if "idle" in options.only else []:
+        with tempfile.TemporaryDirectory(prefix="trireme-moves-", dir="/var/tmp") as folder:
+            rates = large_moves.measure_idle(pathlib.Path(folder), tag, options.rounds, options.replicas)
+        print(f"\n200 MB in {'one range' if tag else '8,192 ranges'} move at {spread(rates)} MB/s without clients", flush=True)
     if "transactions" not in options.only:
         return 0
     with tempfile.TemporaryDirectory(prefix="trireme-moves-", dir="/var/tmp") as folder:

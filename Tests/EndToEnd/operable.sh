@@ -169,5 +169,14 @@ lost_shard() {
     say "operable: Python went on with one shard while the other was down"
 }
 
+# Only among the slow stages.
+changing_shards() {
+    cluster changing "$SHARDS"
+    start_all "$TYPED" changing --format
+    timeout 300 python3 "$ROOT/Tests/Python/changing_shards.py" "$(port 0)" "$TRIREME" changing-1 2>python.log || die "operable: $(cat python.log)"
+    kill_all changing
+    say "operable: Python's clients and a subscription outlived the shards with which they began"
+}
+
 [ $# != 0 ] || set -- in_c typed with_shards lost_shard
 for part; do "$part"; done

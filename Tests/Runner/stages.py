@@ -82,6 +82,8 @@ LONG: list[Stage] = [
     slow("filesystems", "Tests/EndToEnd/filesystems.sh", "build"),
     slow("growing", "Tests/EndToEnd/growing.sh", "build"),
     slow("directory", "Tests/EndToEnd/directory.sh", "build"),
+    slow("changes", "Tests/EndToEnd/changes.sh --seed 1; Tests/EndToEnd/operable.sh changing_shards", "build"),
+    slow("lost-shards", "Tests/EndToEnd/lost-shards.sh", "build"),
     slow("advice", "Tests/EndToEnd/advice.sh", "build"),
     slow("advice-hosts", "Tests/EndToEnd/advice-hosts.sh", "build"),
     slow("budgets", "Tests/EndToEnd/budgets.sh", "build"),

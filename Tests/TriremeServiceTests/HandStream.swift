@@ -12,11 +12,15 @@ final class HandStream: HandShards {
     private(set) var sent: [StreamFragment] = []
     private let numbers: [Int]
 
-    init(_ keys: [String], in all: [HandShard], from source: Int = 0, to target: Int = 1) throws {
+    init(_ keys: [String], in all: [HandShard], from source: Int = 0, to target: Int = 1, isPlain: Bool = false) throws
+    {
         (shards, numbers) = ([all[source], all[target]], [source, target])
         let request = RangeMove.Request(
             id: .random(), source: source, target: target, ranges: KeyRanges(keys.map(KeyRange.of)))
-        guard case .streaming(let stream) = try all[source].insist(.stream(.begin(request))) else {
+        guard
+            case .streaming(let stream) = try all[source].insist(
+                .stream(isPlain || all[source].version < 7 ? .begin(request) : .beginLean(request)))
+        else {
             throw TransactionRefusal.malformed
         }
         self.stream = stream

@@ -6,7 +6,8 @@ import TriremeKeyValue
 @Suite struct KeyValueSessionTests: HandShards {
     let shards = [HandShard(), HandShard(), HandShard()]
 
-    init() { for shard in shards { shard.version = 6 } }
+    init() { use(7) }
+    private func use(_ version: Int) { for shard in shards { shard.version = version } }
 
     /// Session 7 is of shard 0, and counts under `bar`.
     private func run(
@@ -24,7 +25,8 @@ import TriremeKeyValue
         for shard in shards { try shard.restart() }
     }
 
-    @Test func eachNumberIsExecutedOnceWhereverTheKeyGoes() throws {
+    @Test(arguments: [6, 7]) func eachNumberIsExecutedOnceWhereverTheKeyGoes(version: Int) throws {
+        use(version)
         #expect(run(0, at: 0) == ":1" && run(2, at: 0) == ":2")
         try move(from: 0, to: 1)
         #expect([0, 1, 2, 1].map { run($0, at: 1) } == [":1", ":3", ":2", ":3"] && run(3, at: 0) == "5061 1")
@@ -34,7 +36,8 @@ import TriremeKeyValue
         #expect([3, 1, 4].map { run($0, at: 0) } == [":4", ":3", ":5"])
     }
 
-    @Test func aLateCopyOfAnAnsweredNumberIsRefused() throws {
+    @Test(arguments: [6, 7]) func aLateCopyOfAnAnsweredNumberIsRefused(version: Int) throws {
+        use(version)
         #expect(run(0, at: 0) == ":1" && run(1, oldest: 1, at: 0, encode(.set, ["hello", "1"])) == "+OK")
         try move(from: 0, to: 1)
         #expect(run(0, at: 1) == "retired" && run(2, oldest: 2, at: 1) == ":2" && run(3, oldest: 3, at: 1) == ":3")
@@ -42,7 +45,8 @@ import TriremeKeyValue
         #expect(run(2, oldest: 2, at: 0) == "retired")
     }
 
-    @Test func aNumberFromBeforeTheUpgradeIsRefused() throws {
+    @Test(arguments: [6, 7]) func aNumberFromBeforeTheUpgradeIsRefused(version: Int) throws {
+        use(version)
         _ = shards[0].apply(encode(.add, ["bar"], amount: 1), version: 5, session: 7)
         #expect(run(1, at: 0) == ":2")
         try move(from: 0, to: 1)
@@ -57,13 +61,15 @@ import TriremeKeyValue
         #expect(replies == ["-TRYAGAIN trireme-shard unnumbered\r\n", ":2\r\n"])
     }
 
-    @Test func guestsShareTheirRanges() throws {
+    @Test(arguments: [6, 7]) func guestsShareTheirRanges(version: Int) throws {
+        use(version)
         for session in 0..<1_000 as Range<UInt64> { _ = run(0, at: 0, session: 100 + session) }
         try HandStream((0..<500).map { "key\($0)" }, in: shards).finish()
         #expect(try shards[1].snapshot.count < 100_000)
     }
 
-    @Test func aSessionThatHasEndedOrIdledIsUnknown() throws {
+    @Test(arguments: [6, 7]) func aSessionThatHasEndedOrIdledIsUnknown(version: Int) throws {
+        use(version)
         #expect(run(0, at: 0) == ":1" && run(0, at: 0, session: 8) == ":2")
         shards[0].machine.sessionEnded(8, reason: .expired, at: Moment(timestamp: 1_000_000, version: 6))
         try move(from: 0, to: 1)
@@ -72,12 +78,41 @@ import TriremeKeyValue
         #expect(run(1, at: 1) == "stranger" && run(1, at: 1) == "stranger")
     }
 
-    @Test func aGuestIsKnownOnlyInTheRangesThatHaveBroughtIt() throws {
+    @Test(arguments: [6, 7]) func aGuestIsKnownOnlyInTheRangesThatHaveBroughtIt(version: Int) throws {
+        use(version)
         #expect(run(0, at: 0) == ":1")
         try HandStream(["hello"], in: shards).finish()
         shards[0].machine.sessionEnded(7, reason: .expired, at: Moment(timestamp: 1_000_000, version: 6))
         try move(from: 0, to: 1)
         #expect(run(0, at: 1) == "stranger" && run(1, at: 1, encode(.add, ["hello"], amount: 1)) == ":1")
+    }
+
+    @Test func aFreezeCopiesOnlyTheSessionsThatHaveJustUsedItsRanges() throws {
+        let other = encode(.add, ["hello"], amount: 1)
+        for session in 100..<2_100 as Range<UInt64> { _ = run(0, at: 0, session: session, other) }
+        let stream = try HandStream(["bar"], in: shards)
+        try stream.catchUp()
+        for session in 100..<2_100 as Range<UInt64> { _ = run(1, at: 0, session: session, other) }
+        #expect(run(2, at: 0, session: 100) == ":1" && run(0, at: 0, other) == ":4001")
+        let before = stream.bytes
+        guard case .frozen(let move) = try shards[0].send(.stream(.freeze(stream.stream))) else {
+            throw TransactionRefusal.malformed
+        }
+        try stream.finish()
+        #expect(move.bytes + stream.bytes - before < 500)
+        #expect([100, 101, 7].map { run(2, at: 1, session: $0) } == [":1", ":2", ":3"])
+    }
+
+    @Test(arguments: [false, true]) func aCopyThatLacksAReplyMakesNoGuest(isAbandoned: Bool) throws {
+        #expect(run(0, at: 0) == ":1")
+        let stream = try HandStream(["bar"], in: shards)
+        try stream.catchUp()
+        try shards[1].restart()
+        if isAbandoned { try stream.abandon() }
+        #expect(run(1, at: 0) == ":2")
+        shards[0].machine.sessionEnded(7, reason: .expired, at: Moment(timestamp: 1_000_000, version: 7))
+        try (isAbandoned ? HandStream(["bar"], in: shards) : stream).finish()
+        #expect(run(1, at: 1) == "stranger")
     }
 
     @Test func aMoveAtOnceNeitherBringsAGuestNorLosesItsReplies() throws {

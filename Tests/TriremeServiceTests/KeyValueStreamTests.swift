@@ -52,7 +52,7 @@ import TriremeKeyValue
     @Test(arguments: 1...60 as ClosedRange<UInt64>) func theTargetEndsWithWhatTheSourceHad(seed: UInt64) throws {
         var random = Xorshift(state: seed &* 0x9E37_79B9_7F4A_7C15)
         let model = HandShard()
-        model.version = 6
+        for shard in shards + [model] { shard.version = seed % 4 < 2 ? 6 : 7 }
         func write(_ count: Int) {
             for _ in 0..<count {
                 let command = randomWrite(&random)
@@ -101,6 +101,30 @@ import TriremeKeyValue
             target.run(.countFields, ["{bar}hash"]) == ":30000\r\n" && target.run(.expiry, ["{bar}hash"]) == ":8999\r\n"
         )
         #expect(target.run(.valueLength, ["{bar}long"]) == ":900001\r\n")
+    }
+
+    /// The target's clock is so far ahead that each deadline but the last is over there.
+    @Test func aLongStringIsNotCopiedAgainForEachDeadline() throws {
+        for shard in shards { shard.version = 7 }
+        source.run(.setUntil, ["bar", String(repeating: "x", count: 900_000)], amount: 50)
+        target.now += 5_000
+        let stream = try HandStream(["bar"], in: shards)
+        for _ in 0..<100 {
+            try stream.copyPiece()
+            source.run(.expire, ["bar"], amount: 50)
+        }
+        source.run(.expire, ["bar"], amount: 9_000)
+        try stream.finish()
+        #expect(stream.bytes < 2_000_000)
+        #expect([.valueLength, .expiry].map { target.run($0, ["bar"]) } == [":900000\r\n", ":4000\r\n"])
+    }
+
+    @Test func aTargetOfVersionSixGetsAPlainStream() throws {
+        source.version = 7
+        source.run(.set, ["bar", "1"])
+        try HandStream(["bar"], in: shards, isPlain: true).finish()
+        #expect(target.run(.get, ["bar"]) == "$1\r\n1\r\n")
+        #expect(throws: TransactionRefusal.mixedVersions) { try HandStream(["hello"], in: shards) }
     }
 
     @Test func noCommandSeesKeysThatTheShardDoesNotOwn() throws {

@@ -40,6 +40,39 @@ private func never<Value: Sendable>() async -> Value { await withUnsafeContinuat
         #expect(try cluster.ask("GET bar").hasPrefix("-CLUSTERDOWN the key has moved to shard 9"))
     }
 
+    @Test func aDivertedNodeGivesItsReplicaNothing() throws {
+        move("bar", to: 0, epoch: 2)
+        cluster.host.divert(0, true)
+        for command in ["INCR bar", "SESSION.RUN \(session) 0 0 INCR bar"] {
+            #expect(try cluster.ask(command).hasPrefix("-MOVED 5061 "))
+        }
+        for command in ["FLUSHALL", "SESSION.OPEN 1000", "DBSIZE"] {
+            #expect(try cluster.ask(command).hasPrefix("-CLUSTERDOWN no replica"))
+        }
+        cluster.host.divert(0, false)
+        #expect(try cluster.ask("INCR bar") == ":1\r\n")
+    }
+
+    @Test func theMapWaitsForAShardThatAMoveHasNamed() throws {
+        move("bar", to: 2)
+        try cluster.client.send("CLUSTER INFO\r\n")
+        cluster.wait(milliseconds: 300)
+        try cluster.host.adopt(cluster.configuration.addingShard(on: [1, 2, 3]))
+        cluster.wait(milliseconds: 300)
+        #expect(try cluster.client.received().contains("cluster_slots_assigned:16384"))
+    }
+
+    @Test func aSessionOfAShardThatThisHostHasNeverSeenComesAsAGuest() throws {
+        var file = cluster.configuration
+        file.removedShards = [try #require(RemovedShard("2 none - - -"))]
+        try cluster.host.adopt(file)
+        cluster.storeVersion = 6
+        let old = SessionID(cluster: file.removedShards[0].clusterID(in: file.clusterID), number: 1)
+        #expect(try cluster.ask("SESSION.CLOSE \(old)") == "+OK\r\n")
+        try cluster.client.send("SESSION.RUN \(old) 0 0 INCR bar\r\n")
+        #expect(sink.pending.count == 1)
+    }
+
     @Test func aProbeChangesRedirectionsAndGivesANodeNoKeys() throws {
         var state = RespNodeState(isReady: true)
         state.runs = [.init(12_182...12_182, shard: 0, epoch: 1)]

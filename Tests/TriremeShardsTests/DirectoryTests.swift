@@ -45,6 +45,13 @@ import TriremeShards
         #expect(replacements == [[0, 4, 3]])
     }
 
+    @Test mutating func aNewShardIsSpreadOverTheSites() throws {
+        for (id, site) in ["a", "b", "c", "c", "c"].enumerated() { directory.layout.members[id].site = site }
+        #expect(try directory.make(.addShard()).steps == ["Shard 2 is founded on hosts 0, 1, 4, without ranges."])
+        #expect(
+            try directory.make(.addShard(on: [0, 2, 3])).steps.last?.contains("no quorum without the site c") == true)
+    }
+
     @Test mutating func aHostThatIsOnlyAWitnessGetsNoVoter() throws {
         var witness = Configuration.Shard.Seat(host: 4, id: 3)
         witness.role = .witness

@@ -357,6 +357,10 @@ package final class ReplicaHost: Sendable {
     /// Refuses new commands, and waits until those in flight have their outcomes, or until the deadline on the monotonic clock.
     func drainClients(by deadline: UInt64) async {
         ending.retireClients()
+        await awaitIdle(by: deadline)
+    }
+    /// Returns once no command or read that was submitted before has yet to be answered.
+    package func awaitIdle(by deadline: UInt64) async {
         let since = trm_monotonic_nanoseconds()
         while board.report.idleAt <= since, !hasEnded, trm_monotonic_nanoseconds() < deadline {
             reactor.rouse()

@@ -20,11 +20,18 @@ package struct FeedMerge<Item> {
     }
     /// By rising shard.
     private var lanes: [Lane]
-    private let places: [Int: Int]
+    private var places: [Int: Int]
 
     package init(shards: some Sequence<Int>) {
         lanes = Set(shards).sorted().map { Lane(shard: $0) }
         places = Dictionary(uniqueKeysWithValues: lanes.enumerated().map { ($1.shard, $0) })
+    }
+
+    /// A new shard has the highest number.
+    package mutating func add(shard: Int) {
+        precondition(shard > lanes.last?.shard ?? -1, "the shards of a merge do not rise")
+        places[shard] = lanes.count
+        lanes.append(Lane(shard: shard))
     }
 
     /// The next entry of a shard. Time never falls within a shard.

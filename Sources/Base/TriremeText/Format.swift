@@ -8,6 +8,16 @@ package enum Format {
     /// With thousands apart: 11,204,512.
     package static func grouped(_ value: some BinaryInteger) -> String { value.grouped }
 
+    /// Such as "1.5 MiB".
+    package static func size(_ bytes: Int) -> String {
+        let (shift, unit) = bytes >= 1 << 20 ? (20, "MiB") : (10, "KiB")
+        return "\(grouped(UInt64(clamping: bytes >> shift))).\(((bytes & (1 << shift - 1)) * 10) >> shift) \(unit)"
+    }
+    /// Such as "1.5 MiB copied at 3.0 MiB/s".
+    package static func copied(_ bytes: Int, in time: Duration) -> String {
+        "\(size(bytes)) copied at \(size(Int(Double(bytes) / max(0.1, time / .seconds(1)))))/s"
+    }
+
     package static func fixed(_ value: Double, _ places: Int) -> String {
         guard abs(value) < largest else { return "-" }
         var scale = 1.0

@@ -99,7 +99,8 @@ extension KeyValueStore {
             place.record.digest &- Self.digest(ofDeadline: old, hash) &+ Self.digest(ofDeadline: deadline, hash)
         var form = place.record.form
         if deadline == 0 { form.remove(.expires) } else { form.insert(.expires) }
-        let record = resize(place, hash, valueBytes: place.record.valueBytes, form, isNoted: form.contains(.large))
+        let isNoted = form.contains(.large) || journal?.postponesDeadline(of: place.record) == true
+        let record = resize(place, hash, valueBytes: place.record.valueBytes, form, isNoted: isNoted)
         if deadline != 0 { schedule(record, hash, deadline, isScheduled: old != 0) }
         record.digest = digest
         sum &+= digest

@@ -94,8 +94,8 @@ package struct ReplicaClients: RespClientProvider {
         }
         func collect(_ body: (UInt64, CommandOutcome) -> Void) { client.collect(body) }
     }
-    /// The replica had no port left.
-    private final class Portless: RespClient {
+    /// The replica had no port left, or there is no replica.
+    final class Portless: RespClient {
         var takesEnvelopes: Bool { false }
         func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal? { .ended }
         func submit(_ command: UnsafeRawBufferPointer, _ envelope: Envelope, tag: UInt64) -> CommandOutcome.Refusal? {

@@ -52,7 +52,10 @@ extension RespConnection {
             return nil
         }
         if takesGuests { return (envelope, shard) }
-        reply(RespError.sessionOfShard(shard, here: node.shard))
+        // Such a session was closed with its shard.
+        reply(
+            loop.carriesSessions && node.host.hints.wasRemoved(shard)
+                ? "+OK\r\n" : RespError.sessionOfShard(shard, here: node.shard))
         return nil
     }
 

@@ -9,7 +9,7 @@ extension RespServer {
     ///   - milliseconds: how long in all. After half of it no command is taken, since a deep pipeline never pauses by itself.
     ///     After three quarters a WAIT that is still in flight gets `UNKNOWN`.
     package func retire(idleMilliseconds: Int, milliseconds: Int) async {
-        for listener in listeners { try? await listener.close() }
+        await sockets.close(for: loops)
         for loop in loops { try? await loop.eventLoop.submit { loop.retire() }.get() }
         var waited = 0
         while waited < milliseconds {

@@ -1,5 +1,4 @@
 // The RESP front end: a TCP port, some event loops, and a replica behind them.
-import Glibc
 import Logging
 import NIOCore
 import NIOPosix
@@ -30,7 +29,7 @@ package final class RespServer: Sendable {
     /// `nil` for a node, which uses an event loop of its host.
     private let ownThreads: MultiThreadedEventLoopGroup?
     private let node: RespClusterNode?
-    let listeners: [any Channel]
+    let sockets: RespPort
     let loops: [RespLoop]
     /// The port that it listens on.
     package let port: Int
@@ -42,107 +41,46 @@ package final class RespServer: Sendable {
     ///   - patienceMilliseconds: how long a port is waited for that another process has: a replica that was just told to end may
     ///     still answer its last clients.
     ///   - threads: event loops, each with a client of its own. A node has one.
+    ///   - former: a node on the same event loop, whose port this server takes over.
     package init(
         host: String, otherHosts: [String] = [], port: Int, threads: Int = 1, provider: any RespClientProvider,
-        configuration: RespConfiguration = RespConfiguration(), logger: Logger, patienceMilliseconds: Int = 5_000
+        configuration: RespConfiguration = RespConfiguration(), logger: Logger, patienceMilliseconds: Int = 5_000,
+        after former: RespServer? = nil
     ) async throws {
         let node = configuration.node
         let group: any EventLoopGroup = node?.eventLoop ?? MultiThreadedEventLoopGroup(numberOfThreads: threads)
         let ownThreads = group as? MultiThreadedEventLoopGroup
         let shared = RespShared()
         let configuration = RespDescriptors.fitted(configuration.divided, threads: node == nil ? threads : 1, logger)
-        var loops: [ObjectIdentifier: RespLoop] = [:]
+        var loops: [RespLoop] = []
         for eventLoop in group.makeIterator() {
-            loops[ObjectIdentifier(eventLoop)] = try await eventLoop.submit {
-                RespLoop(eventLoop, provider, configuration, shared, logger)
-            }.get()
+            loops.append(
+                try await eventLoop.submit { RespLoop(eventLoop, provider, configuration, shared, logger) }.get())
         }
-        var listeners: [any Channel] = []
+        let sockets = former?.sockets ?? RespPort()
+        sockets.give(to: loops)
         do {
-            let loops = loops
-            let keepAlive = ChannelOptions.Types.SocketOption.Value(configuration.keepAliveSeconds)
-            func makeBootstrap() -> ServerBootstrap {
-                ServerBootstrap(group: group)
-                    .serverChannelOption(.backlog, value: 1024)
-                    .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
-                    .serverChannelInitializer { channel in
-                        channel.eventLoop.makeCompletedFuture {
-                            try channel.pipeline.syncOperations.addHandlers([
-                                RespAcceptErrors(logger), AcceptBackoffHandler(shouldForwardIOErrorCaught: false),
-                            ])
-                        }
-                    }
-                    .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
-                    // Clients whose machine is gone say nothing more. Three questions a third of the time apart settle it.
-                    .childChannelOption(.socketOption(.so_keepalive), value: 1)
-                    .childChannelOption(.tcpOption(.init(rawValue: TCP_KEEPIDLE)), value: keepAlive)
-                    .childChannelOption(.tcpOption(.init(rawValue: TCP_KEEPINTVL)), value: max(1, keepAlive / 3))
-                    .childChannelOption(.tcpOption(.init(rawValue: TCP_KEEPCNT)), value: 3)
-                    .childChannelOption(.autoRead, value: false)
-                    // Else the end of the input ends the connection before the log has answered.
-                    .childChannelOption(.allowRemoteHalfClosure, value: true)
-                    .childChannelOption(.maxMessagesPerRead, value: 1)
-                    .childChannelOption(
-                        .recvAllocator,
-                        value: AdaptiveRecvByteBufferAllocator(
-                            minimum: 4_096, initial: 16_384, maximum: configuration.readBytes)
-                    )
-                    // The system would take megabytes from each client that reads nothing, and then drop the packets of all.
-                    .childChannelOption(.tcpOption(.init(rawValue: TCP_NOTSENT_LOWAT)), value: 128 << 10)
-                    // Replies below the mark are not counted as unread.
-                    .childChannelOption(.writeBufferWaterMark, value: .init(low: 32_768, high: 65_536))
-                    .childChannelInitializer { channel in
-                        let id = shared.accepted.add(1, ordering: .relaxed).newValue
-                        guard let loop = loops[ObjectIdentifier(channel.eventLoop)] else {
-                            preconditionFailure("a connection on an event loop of another server")
-                        }
-                        return channel.eventLoop.makeCompletedFuture { try loop.accept(channel, id: id) }
-                    }
-            }
-            for host in [host] + otherHosts {
-                var bootstrap = makeBootstrap()
-                // Otherwise :: would also take the port at every IPv4 address.
-                if host.contains(":") {
-                    bootstrap = bootstrap.serverChannelOption(.socket(.init(IPPROTO_IPV6), IPV6_V6ONLY), value: 1)
-                }
-                let port = listeners.first?.localAddress?.port ?? port
-                listeners.append(try await Self.bind(bootstrap, host, port, patienceMilliseconds, logger))
+            if former == nil {
+                try await sockets.open(
+                    at: [host] + otherHosts, port: port, on: group, configuration,
+                    patienceMilliseconds: patienceMilliseconds, logger)
             }
         } catch {
-            for listener in listeners { try? await listener.close() }
+            await sockets.close(for: loops)
             // The replica must not wake a loop that has ended.
-            for loop in loops.values { try? await loop.eventLoop.submit { loop.close() }.get() }
+            for loop in loops { try? await loop.eventLoop.submit { loop.close() }.get() }
             node?.leave()
             try? await ownThreads?.shutdownGracefully()
             throw error
         }
         (self.ownThreads, self.node) = (ownThreads, node)
-        self.loops = Array(loops.values)
-        self.listeners = listeners
-        self.port = listeners[0].localAddress?.port ?? port
+        (self.loops, self.sockets, self.port) = (loops, sockets, sockets.number ?? port)
         shared.port.store(self.port, ordering: .relaxed)
         shared.connectionsMaximum.store(configuration.connectionsMaximum, ordering: .relaxed)
         if configuration.keepsTime, let loop = self.loops.first { loop.eventLoop.execute { loop.startClock() } }
-        logger.info("RESP clients are served", metadata: ["address": "\(host):\(self.port)"])
-    }
-
-    private static func bind(
-        _ bootstrap: ServerBootstrap, _ host: String, _ port: Int, _ patienceMilliseconds: Int, _ logger: Logger
-    ) async throws -> any Channel {
-        let stepMilliseconds = 20
-        var waited = 0
-        while true {
-            do {
-                return try await bootstrap.bind(host: host, port: port).get()
-            } catch let error as IOError where error.errnoCode == EADDRINUSE {
-                guard waited < patienceMilliseconds else {
-                    throw RespPortError(host: host, port: port, waitedMilliseconds: waited)
-                }
-            }
-            if waited == 0 { logger.info("RESP waits for its port", metadata: ["address": "\(host):\(port)"]) }
-            try await Task.sleep(for: .milliseconds(stepMilliseconds))
-            waited += stepMilliseconds
-        }
+        logger.info(
+            node?.isRedirector == true ? "RESP clients are sent to other nodes" : "RESP clients are served",
+            metadata: ["address": "\(host):\(self.port)"])
     }
 
     package func onEachThread(_ job: @escaping @Sendable () -> Void) {
@@ -155,20 +93,10 @@ package final class RespServer: Sendable {
 
     /// Ends listening and all connections.
     package func stop() async {
-        for listener in listeners { try? await listener.close() }
+        await sockets.close(for: loops)
         for loop in loops { try? await loop.eventLoop.submit { loop.close() }.get() }
         node?.leave()
         try? await ownThreads?.shutdownGracefully()
-    }
-}
-
-/// Another process listens at the port.
-package struct RespPortError: Error, CustomStringConvertible {
-    let host: String
-    let port: Int
-    let waitedMilliseconds: Int
-    package var description: String {
-        "another process listens there, and still did after \(waitedMilliseconds) ms; `ss -ltnp 'sport = :\(port)'` shows which"
     }
 }
 

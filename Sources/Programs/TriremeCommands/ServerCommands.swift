@@ -5,6 +5,7 @@ package enum ServerCommands {
     /// Those that run replicas, talk to them, or prepare their data directories.
     package static let operating: [any ParsableCommand.Type] = [
         Serve.self, Cluster.self, Status.self, Call.self, Member.self, HostCommand.self, ShardCommand.self,
+        ChangeCommand.self,
         UpgradeCommand.self,
         BackupCommand.self,
         RestoreCommand.self,

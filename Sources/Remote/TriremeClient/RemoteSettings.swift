@@ -48,6 +48,8 @@ public struct RemoteSettings: Sendable {
     package var directions: (@Sendable () -> Result<[String], TriremeError>)?
     /// For a host's link: turns an address that a member tells its clients into the one in the members' network.
     package var addressForHosts: (@Sendable (String) -> String)?
+    /// A session that somebody else has opened, and the first number that it has not used.
+    package var inheritedSession: (number: UInt64, firstCommand: UInt64)?
     /// For a host's link: asked for each connection. Its session takes the place of ``tls`` and of the user.
     package var keyedTLS: (@Sendable () -> TLSSession?)?
 

@@ -72,7 +72,7 @@ struct Follower: Sendable {
         async -> Bool
     {
         do {
-            _ = try await Mover(coordinator, to: target).move(ranges, progress: nil)
+            _ = try await Mover(coordinator, from: shard, to: target).move(ranges, progress: nil)
             logger.notice(
                 "ranges: \(ranges.brief) have moved from shard \(shard) to shard \(target), since \(site.printable) sends most of their commands"
             )

@@ -8,6 +8,7 @@ package final class HostBase: Sendable {
     package let configuration: Configuration
     package let supervisor: ShardSupervisor
     package let network: HostNetwork
+    package let steering: ClientSteering
     let dataDirectory: String
     let store: DirectoryStore
     let proposer: DirectoryProposer
@@ -64,6 +65,8 @@ package final class HostBase: Sendable {
         (self.store, self.network, proposer) = (store, network, DirectoryProposer(host: host, store, network))
         mayRejoin = joins && store.directory == nil
         supervisor = ShardSupervisor(directory, listeners: listeners, callersAreRemote: isDaemon)
+        steering = ClientSteering(host: host, network, supervisor)
+        steering.follow(store.directory)
     }
     deinit { stop() }
 

@@ -10,7 +10,7 @@ package final class HostLinks: Sendable {
     let local: ShardSupervisor
     let id: Int
     private let user: ShardHost.User?
-    private let schema: ServiceSchema?
+    let schema: ServiceSchema?
     private let file: Shared<Configuration>
 
     private let base: HostBase
@@ -41,7 +41,7 @@ package final class HostLinks: Sendable {
         Self.isLockedOut(configuration, hasUser: user != nil)
             ? "the hosts have to reach each other's shards, and the cluster has users: \(Self.remedy)" : nil
     }
-    private static func isLockedOut(_ file: Configuration, hasUser: Bool) -> Bool {
+    static func isLockedOut(_ file: Configuration, hasUser: Bool) -> Bool {
         file.usersFile != nil && !hasUser && file.encryptionInUse == .off
     }
     private static let remedy: String = "give the cluster a keyFile, or the host a user"

@@ -1,6 +1,6 @@
+// Runs an embedded host's replicas under its supervisor, from tasks.
 import Glibc
 import Synchronization
-// Runs an embedded host's replicas under its supervisor, from tasks.
 import TriremePlacement
 import TriremeServer
 

@@ -1,53 +1,66 @@
 // The way from a host to one shard: its own replica while that runs, and otherwise another host's.
 import Synchronization
+import TriremeRuntime
 
 final class NearestLink: ShardLink {
     private let shard: ShardMap.Entry
     private let local: ShardSupervisor
     private let others: OtherHosts
+    private let detour: Detour
     private let remote: Mutex<(any ShardLink)?> = Mutex(nil)
 
     init(to shard: ShardMap.Entry, _ local: ShardSupervisor, _ others: OtherHosts) {
         (self.shard, self.local, self.others) = (shard, local, others)
+        detour = local.detour(of: shard.id)
     }
 
-    var isConnected: Bool { (try? local.replica(of: shard.id)) != nil || remote.withLock { $0 }?.isConnected == true }
+    private func own() throws(TriremeError) -> Replica? {
+        detour.isOn && others.admitThisHost ? nil : try local.replica(of: shard.id)
+    }
+
+    var isConnected: Bool { (try? own()) != nil || remote.withLock { $0 }?.isConnected == true }
 
     func admit(_ command: [UInt8]) throws(TriremeError) {
-        guard let replica = try local.replica(of: shard.id) else {
+        guard let replica = try own() else {
             return try remote.withLock { $0 }?.admit(command) ?? ()
         }
         try replica.host.schemas?.check.admit(command)
     }
 
     func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) async throws(TriremeError) -> Reply {
-        if let replica = try local.replica(of: shard.id) {
+        if let replica = try own() {
             do { return try await replica.submitWithPosition(command, deadline: deadline, timeout: timeout) } catch {
-                guard reasonsToLeave.contains(error.code) else { throw error }
+                guard leaves(replica, after: error) else { throw error }
             }
         }
         return try await remoteLink().submit(command, deadline: deadline, timeout: timeout)
     }
 
     func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?) async throws(TriremeError) -> Reply {
-        if let replica = try local.replica(of: shard.id) {
+        if let replica = try own() {
             do { return try await replica.readWithPosition(query, strength, timeout: timeout) } catch {
-                guard reasonsToLeave.contains(error.code) else { throw error }
+                guard leaves(replica, after: error) else { throw error }
             }
         }
         return try await remoteLink().read(query, strength, timeout: timeout)
     }
 
+    private func leaves(_ replica: Replica, after error: TriremeError) -> Bool {
+        guard error.code == .unavailable else { return reasonsToLeave.contains(error.code) }
+        return [.needsSnapshot, .behind].contains(replica.host.board.report.readiness) && others.admitThisHost
+    }
     /// Only refusals that say "not executed", and that concern this replica alone ◆.
     private var reasonsToLeave: [TriremeError.Code] {
-        others.count(of: shard.id) > 1 ? [.stopped, .diskFull, .damagedLog] : []
+        detour.isOn || others.count(of: shard.id) > 1 ? [.stopped, .diskFull, .damagedLog] : []
     }
 
     func follow(_ kind: FeedKind, from start: FeedStart) throws(TriremeError) -> any ShardSource {
-        guard let replica = try local.replica(of: shard.id) else { return try remoteLink().follow(kind, from: start) }
+        guard let replica = try own() else { return try remoteLink().follow(kind, from: start) }
         return LocalSource(TimedFeed(replica, kind, from: start, failingOn: reasonsToLeave)) {
             [self] (start, error) throws(TriremeError) in
-            if reasonsToLeave.contains(error.code) { return try remoteLink().follow(kind, from: start) }
+            if reasonsToLeave.contains(error.code) || replica.host.wasRemoved {
+                return try remoteLink().follow(kind, from: start)
+            }
             // The only replica may have been restarted.
             guard error.code == .stopped, try local.replica(of: shard.id) !== replica else { throw error }
             return try follow(kind, from: start)

@@ -23,9 +23,12 @@ struct OtherHosts: Sendable {
         }
     }
 
+    var admitThisHost: Bool { !HostLinks.isLockedOut(present(), hasUser: settings.user != nil) }
+
     /// The same for links whose session ends for good when it expires.
-    func forSession(idle: Duration) -> OtherHosts {
+    func forSession(idle: Duration, continuing session: Session? = nil) -> OtherHosts {
         var hosts = self
+        hosts.settings.inheritedSession = session.map { ($0.id.number, $0.nextNumber) }
         (hosts.settings.sessionIdle, hosts.settings.renewsSession) = (idle, false)
         return hosts
     }

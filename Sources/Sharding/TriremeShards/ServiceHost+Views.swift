@@ -32,7 +32,7 @@ extension ServiceHost {
             )
         }
         // ◆ An earlier view may have come from a host that knows more shards.
-        let wanted = shards ?? raw.map.shards.map(\.id) + positions.keys
+        let wanted = shards ?? raw.map.shards.map(\.id) + positions.keys.filter { !raw.router.atlas.wasRemoved($0) }
         let asked = Set(wanted).sorted()
         let bytes = coder.wires.query.encode(query)
         let replies = await withTaskGroup(of: (Int, Result<ShardLink.Reply, TriremeError>).self) {

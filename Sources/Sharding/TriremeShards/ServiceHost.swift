@@ -98,7 +98,9 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
     )
         async throws -> Value where Service: TransactionalService
     {
-        try await TransactionPause(router.coordinator.rounds).run(atMost: limit, isolation: isolation, body)
+        var pause = TransactionPause(router.coordinator.rounds)
+        pause.skipped = try await router.coordinator.rounds.learnAllRanges(timeout: .seconds(10))
+        return try await pause.run(atMost: limit, isolation: isolation, body)
     }
 
     /// Moves ranges to a shard, from wherever they are. A few ranges at a time refuse commands for a moment, and all others go on.
@@ -107,13 +109,21 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
     /// one finishes the move.
     ///
     /// - Parameter progress: called whenever some ranges have moved.
+    /// - Throws: `conflict` where somebody has cancelled the move, or a later one has taken some of its ranges elsewhere.
     @discardableResult public func move(
         ranges: some Sequence<Int>, to shard: Int, progress: (@Sendable (MoveProgress) -> Void)? = nil
     )
         async throws(TriremeError) -> MoveProgress where Service: MovableService
     {
+        try await move(ranges: ranges, to: shard, pace: .automatic, progress: progress)
+    }
+
+    /// The same at a pace of your choice. If another host has to finish the move, it does so at the automatic pace.
+    @discardableResult public func move(
+        ranges: some Sequence<Int>, to shard: Int, pace: MovePace, progress: (@Sendable (MoveProgress) -> Void)? = nil
+    ) async throws(TriremeError) -> MoveProgress where Service: MovableService {
         try await raw.steward.move(
-            try KeyRanges(checking: ranges), to: shard, by: router.coordinator, progress: progress)
+            try KeyRanges(checking: ranges), to: shard, pace: pace, by: router.coordinator, progress: progress)
     }
 
     /// Asks all shards which ranges they own. The result has every move that had finished before the call.

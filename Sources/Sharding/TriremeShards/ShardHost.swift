@@ -198,6 +198,7 @@ public final class ShardHost: Sendable {
         Task { [router] in await router.close(timeout: .seconds(1)) }
     }
     package func hasSeat(in shard: Int) -> Bool { links.configuration.shard(shard)?.seat(of: id) != nil }
+    package func detour(of shard: Int) -> Detour { local.supervisor.detour(of: shard) }
     package func isAlone(in shard: Int) -> Bool { links.others.count(of: shard) < 2 }
     package func linkSettings(to shard: ShardMap.Entry, like settings: RemoteSettings) throws(TriremeError)
         -> RemoteSettings

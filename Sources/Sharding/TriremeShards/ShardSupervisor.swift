@@ -1,5 +1,5 @@
-import Synchronization
 // The shards of one host, in the library and in `trireme serve`: which may start, which run, and why the others do not. Any thread.
+import Synchronization
 import TriremePlacement
 import TriremeServer
 
@@ -37,6 +37,7 @@ package final class ShardSupervisor: Sendable {
         /// It holds the directory's lock; `nil` once the host has stopped.
         var directory: HostDirectory?
         var incarnations: Int = 0
+        var detours: [Int: Detour] = [:]
         /// The directories of the shards that keep their CPUs, also between two replicas.
         var placed: Set<String> = []
 
@@ -76,6 +77,15 @@ package final class ShardSupervisor: Sendable {
         let (replica, isStopped) = state.withLock { ($0.slots[shard]?.replica, $0.directory == nil) }
         guard !isStopped else { throw stopped }
         return replica?.hasEnded == false && replica?.host.isWitness == false ? replica : nil
+    }
+
+    var detours: [Int: Detour] { state.withLock { $0.detours } }
+    func detour(of shard: Int) -> Detour {
+        state.withLock { state in
+            let detour = state.detours[shard] ?? Detour()
+            state.detours[shard] = detour
+            return detour
+        }
     }
 
     /// Throws for a shard that has failed here, and can be reached nowhere else.

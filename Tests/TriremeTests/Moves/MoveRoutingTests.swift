@@ -10,6 +10,8 @@ private final class Link: ShardLink, @unchecked Sendable {
     let strengths: Mutex<[ReadStrength]> = Mutex([])
     let refusesHandOvers: Atomic<Bool> = Atomic(false)
     let largeRange: Atomic<Int> = Atomic(-1)
+    let dropsCommits: Atomic<Bool> = Atomic(false)
+    let isLost: Atomic<Bool> = Atomic(false)
     var isConnected: Bool { true }
 
     init(_ entry: ShardMap.Entry) throws {
@@ -18,6 +20,9 @@ private final class Link: ShardLink, @unchecked Sendable {
     }
 
     func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) throws(TriremeError) -> Reply {
+        if case .commit = command.withUnsafeBytes(TransactionCoding.step), dropsCommits.load(ordering: .relaxed) {
+            throw TriremeError(.outcomeUnknown, "dropped")
+        }
         if case .handOver = command.withUnsafeBytes(TransactionCoding.step), refusesHandOvers.load(ordering: .relaxed) {
             throw TriremeError(.notPermitted, "refused")
         }
@@ -28,8 +33,9 @@ private final class Link: ShardLink, @unchecked Sendable {
         }
         return (strengths.withLock { _ in (try? shard.apply(command)) ?? [] }, position)
     }
-    func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?) -> Reply {
-        strengths.withLock { strengths in
+    func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?) throws(TriremeError) -> Reply {
+        if isLost.load(ordering: .relaxed) { throw TriremeError(.unavailable, "lost") }
+        return strengths.withLock { strengths in
             if query.withUnsafeBytes(TransactionCoding.inquiry) == nil { strengths.append(strength) }
             return (shard.read(query), position)
         }
@@ -77,6 +83,25 @@ private final class Link: ShardLink, @unchecked Sendable {
             codes.append(await thrown { try await mover.move(KeyRanges([range]), progress: nil) }?.code)
         }
         #expect(codes == [nil, .invalidConfiguration])
+    }
+
+    @Test(arguments: [false, true]) func anOpenHandOverToALostShardLeavesOneOwner(wasPassedOn: Bool) async throws {
+        let added = ShardMap.Entry(id: 2, cluster: map.cluster, ranges: [], addresses: [])
+        let (all, grown) = (links + [try Link(added)], try ShardMap(cluster: map.cluster, shards: map.shards + [added]))
+        let coordinator = Coordinator(ShardRouter(ShardAtlas(grown)) { all[$0.id] }, .init())
+        try all[0].shard.submit(deposit)
+        all[0].dropsCommits.store(true, ordering: .relaxed)
+        for target in wasPassedOn ? [1, 2] : [1] {
+            _ = try await Mover(coordinator, to: target).move(KeyRanges([ShardKey(7).range]), progress: nil)
+        }
+        all[0].dropsCommits.store(false, ordering: .relaxed)
+        all[1].isLost.store(true, ordering: .relaxed)
+        all[2].shard.hasQueues = true
+        let loss = try await ShardLoss(of: [1], coordinator.rounds)
+        _ = try await loss.accept(heir: 2)
+        #expect(loss.ranges == KeyRanges(8_192...16_383) && loss.doubts.count == 1)
+        #expect([0, 2].map { all[$0].shard.balance(7) } == (wasPassedOn ? [100, 105] : [105, 100]))
+        #expect(try all[0].shard.backlog.prepared.isEmpty)
     }
 
     @Test func aRangeThatIsTooLargeHoldsNoOtherBack() async throws {

@@ -90,6 +90,22 @@ extension ShardHostTests {
                     && near.pieceBytes == 2 * StreamPace.bytesMinimum)
         }
 
+        @Test func aChosenPaceSetsThePauses() {
+            var pace = StreamPace()
+            #expect(
+                pace.note(bytes: 1 << 19, took: .milliseconds(100), bytesPerSecond: Double(1 << 20))
+                    == .milliseconds(400))
+            #expect(
+                pace.note(bytes: 1 << 19, took: .zero, bytesPerSecond: .infinity) == .zero
+                    && pace.pieceBytes == StreamPace.bytesMaximum)
+        }
+
+        @Test func aNumberIsTheSameKeyAsItsDigits() {
+            for number in (0..<64).flatMap({ [Int64.max >> $0, Int64.min >> $0] }) {
+                #expect(ShardKey(number) == ShardKey(utf8: "\(number)"))
+            }
+        }
+
         @Test func aCopyThatCannotCatchUpEnds() {
             var (progress, cursor, now) = (StreamProgress(rangeBytes: 1 << 20), StreamCursor(), ContinuousClock.now)
             func goesOn(walk: UInt64?, backlog: Int, mebibytes: Int, seconds: Int) -> Bool {

@@ -6,7 +6,7 @@ import TriremeShards
 
 extension Hosts {
     /// Starts all hosts, and waits until each is in their directory.
-    fileprivate func found<Service: ShardedService & Sendable>(_ service: Service) async throws -> [ServiceHost<
+    func found<Service: ShardedService & Sendable>(_ service: Service) async throws -> [ServiceHost<
         Service
     >] {
         var hosts: [ServiceHost<Service>] = []
@@ -20,7 +20,7 @@ extension Hosts {
             hosts.allSatisfy { $0.clusterStatus?.hosts.allSatisfy { $0.hasStarted && $0.isAlive } == true }
         }
     }
-    fileprivate func hasData(of shard: Int, at host: Int) -> Bool {
+    func hasData(of shard: Int, at host: Int) -> Bool {
         FileManager.default.fileExists(atPath: "\(directory)/\(host)/shard-\(shard)")
     }
 }

@@ -80,6 +80,8 @@ public final class Session: Sendable {
         withExtendedLifetime(former) {}
     }
 
+    package var nextNumber: UInt64 { state.withLock { $0.numbers.nextNumber } }
+
     // MARK: Commands
 
     /// Submits a command, again if need be, and waits for its reply. It is executed once at most.

@@ -75,10 +75,12 @@ extension TransactionalService {
         _ batch: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter
     ) {
         let participant = runtime.participant
+        participant.noteRequests(batch.count)
         runtime.execute(
             batch, replies: &replies, undecoded: { participant.execute(step: $0, of: &self, in: $1) },
             { command, context in
                 if participant.hasObstacles,
+                    participant.obstructed.contains(Self.key(of: command).range),
                     let notice = participant.obstacle(to: Self.key(of: command), writes: true)
                 {
                     return .noticed(runtime.wires.reply.encode(notice: notice))
@@ -93,6 +95,7 @@ extension TransactionalService {
         _ queries: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter
     ) {
         let (participant, wires, version) = (runtime.participant, runtime.wires, queries.version)
+        participant.noteRequests(queries.count)
         var all = queries.commands
         while let bytes = all.next() {
             guard let query = bytes.withUnsafeBytes({ wires.query.value(from: $0) }) else {
@@ -102,6 +105,7 @@ extension TransactionalService {
                 continue
             }
             if participant.hasObstacles,
+                participant.obstructed.contains(Self.key(ofQuery: query).range),
                 let notice = participant.obstacle(to: Self.key(ofQuery: query), writes: false)
             {
                 replies.write(wires.answer.encode(notice: notice))

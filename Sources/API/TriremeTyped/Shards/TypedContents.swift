@@ -172,6 +172,8 @@ struct TypedContents<Service: TransactionalService>: ShardContents {
     }
     /// Such a timer might change parts that the shard does not own.
     func checkTakes(_ stream: RangeStream) throws(TransactionRefusal) { try checkTimersHaveKeys() }
+    var hasLeanStreams: Bool { false }
+    func beginLean(_ stream: RangeStream, isSource: Bool) {}
     func follow(_ journal: ChangeJournal?, hiding hidden: KeyRanges) { runtime.participant.journal = journal }
 
     func apply(_ piece: [UInt8], of stream: RangeStream) throws(TransactionRefusal) {
@@ -184,15 +186,15 @@ struct TypedContents<Service: TransactionalService>: ShardContents {
     }
 
     /// The timers.
-    func exportRest(of ranges: KeyRanges) throws(TransactionRefusal) -> [UInt8] {
-        let timers = try leavingTimers(of: ranges)
+    func exportRest(of stream: RangeStream) throws(TransactionRefusal) -> [UInt8] {
+        let timers = try leavingTimers(of: stream.request.ranges)
         guard !timers.isEmpty else { return [] }
         return try runtime.known(ofCargo: streamable?.export(parts: [], timers: timers, of: service, version: version))
     }
     func accepts(rest: [UInt8]) -> Bool { rest.isEmpty || accepts(rest) }
     func removeRest(of ranges: KeyRanges) { for timer in timers(in: ranges).keys { runtime.timers.cancel(timer) } }
-    func insert(rest: [UInt8], of ranges: KeyRanges, sourceTime: UInt64) {
-        if !rest.isEmpty { insert(rest, of: ranges, sourceTime: sourceTime) }
+    func insert(rest: [UInt8], of stream: RangeStream, sourceTime: UInt64) {
+        if !rest.isEmpty { insert(rest, of: stream.request.ranges, sourceTime: sourceTime) }
     }
 
     func clear(_ ranges: KeyRanges, from place: UInt64) -> (left: KeyRanges, next: UInt64) {

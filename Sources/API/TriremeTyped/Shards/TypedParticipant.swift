@@ -22,6 +22,7 @@ import TriremeWire
 
     @usableFromInline @exclusivity(unchecked) private(set) var hasObstacles: Bool = false
     let core: Participant
+    @usableFromInline let obstructed: ObstructedRanges
     var waiting: WaitingWork = WaitingWork()
     /// The commands that the present step has committed, for the feed.
     var committed: [[UInt8]] = []
@@ -36,6 +37,7 @@ import TriremeWire
 
     init<Service: ReplicatedService>(_ service: Service.Type, signal: ShardSignal?) {
         core = Participant(signal: signal)
+        obstructed = core.obstructed
         transactionsVersion = (service as? any TransactionalService.Type)?.transactionsVersion
         movesVersion = (service as? any MovableService.Type)?.movesVersion
         streamsVersion = (service as? any StreamableService.Type)?.streamsVersion
@@ -48,6 +50,8 @@ import TriremeWire
         guard let journal, journal.covers(range: range) else { return }
         withUnsafeBytes(of: part) { journal.note(0, $0, UnsafeRawBufferPointer(start: nil, count: 0)) }
     }
+
+    @usableFromInline func noteRequests(_ count: Int) { core.requestCount &+= count }
 
     /// Why the key must not be touched.
     @usableFromInline func obstacle(to key: ShardKey, writes: Bool) -> ShardNotice? {

@@ -18,6 +18,7 @@ struct TypedPieces<Service: TransactionalService>: InquiredContents {
     var takesSteps: Bool { version >= Service.transactionsVersion }
     var hasQueues: Bool { runtime.participant.hasQueues }
     var canMove: Bool { runtime.participant.canMove(version: version) }
+    var hasLeanStreams: Bool { false }
     var canStream: Bool { runtime.participant.canStream(version: version) }
     var sizes: ShardSizes? { nil }
     func bytes(of ranges: KeyRanges) -> Int { 0 }

@@ -46,8 +46,24 @@ extension Configuration {
         }
     }
 
+    /// Whether another host on the same machine, or this host's own `clientPort`, needs the TCP port.
+    package func needsElsewhere(port: Int, ofHost id: Int) -> Bool {
+        members.contains { host in
+            guard host.address == member(id)?.address else { return false }
+            let used = shards.filter { $0.seat(of: host.id) != nil }.flatMap {
+                host.tcpPorts(atOffset: $0.portOffset ?? $0.id).dropFirst(host.id == id ? 1 : 0)
+            }
+            return
+                (used
+                + [host.clientPort, host.adminAddress.flatMap(HostPort.init)?.port].compactMap { $0.map(Int.init) })
+                .contains(port)
+        }
+    }
+
     private func tcpPorts(of host: Member) -> [Int] {
-        [host.clientPort, host.adminAddress.flatMap(HostPort.init)?.port].compactMap { $0.map(Int.init) }
+        // A host keeps its respPort also without the shard that had it.
+        let kept = shards.contains { $0.portOffset ?? $0.id == 0 } ? nil : host.respPort
+        return [kept, host.clientPort, host.adminAddress.flatMap(HostPort.init)?.port].compactMap { $0.map(Int.init) }
             + shards.flatMap { host.tcpPorts(atOffset: $0.portOffset ?? $0.id) }
     }
 }

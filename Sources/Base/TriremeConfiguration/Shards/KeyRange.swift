@@ -31,6 +31,22 @@ public enum KeyRange {
         }
         return UnsafePointer(sums)
     }()
+    /// The range of a number's decimal digits. A CRC is linear, so the digits need not be written out, nor be taken in their order.
+    @usableFromInline static func of(decimal key: Int64) -> Int {
+        var (sum, rest, row) = (UInt16(0), key.magnitude, digitSums)
+        repeat {
+            sum ^= row[Int(truncatingIfNeeded: rest % 10)]
+            (rest, row) = (rest / 10, row + 11)
+        } while rest > 0
+        return Int(key < 0 ? sum ^ row[10] : sum)
+    }
+    /// The range of each digit and of the minus sign, when 0 to 19 zero bytes follow.
+    private nonisolated(unsafe) static let digitSums: UnsafePointer<UInt16> = {
+        let (sums, signs) = (UnsafeMutablePointer<UInt16>.allocate(capacity: 220), Array("0123456789-".utf8))
+        for place in 0..<220 { sums[place] = UInt16(of([signs[place % 11]] + repeatElement(0, count: place / 11))) }
+        return UnsafePointer(sums)
+    }()
+
     /// The range of a ``ShardKey/lock``.
     package static func of(lock: UInt64) -> Int { Int(lock & 0x3FFF) }
 
@@ -56,31 +72,47 @@ public struct ShardKey: Hashable, Sendable, ExpressibleByStringLiteral {
     public let range: Int
     /// What a transaction locks: the range in the low 14 bits, and above them the FNV-1a of the key or of its tag. It is replicated state, so it
     /// never changes.
-    package let lock: UInt64
+    @usableFromInline package let lock: UInt64
 
     /// The former name of ``init(utf8:)``. Two spellings of one text get two shards and two locks.
     @available(*, deprecated, renamed: "init(utf8:)", message: "Spellings differ. A new service takes init(text:).")
     public init(_ key: String) { self.init(utf8: key) }
     /// The bytes of a text as it is spelled, like a key of Redis. If your state finds the text with `==`, use `init(text:)`.
-    public init(utf8 key: String) {
-        var key = key
-        self = key.withUTF8 { ShardKey(UnsafeRawBufferPointer($0)) }
+    @inlinable public init(utf8 key: String) {
+        range = KeyRange.of(key)
+        lock = Self.lock(ofText: key, range)
     }
     /// A key of bytes.
-    public init(_ key: [UInt8]) { self = key.withUnsafeBytes { ShardKey($0) } }
+    @inlinable public init(_ key: [UInt8]) { self = key.withUnsafeBytes { ShardKey($0) } }
     /// A key of bytes.
-    public init(_ key: UnsafeRawBufferPointer) {
+    @inlinable public init(_ key: UnsafeRawBufferPointer) {
         range = KeyRange.of(key)
-        let hash: UInt64 = KeyRange.tag(of: key).reduce(0xCBF2_9CE4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
-        lock = hash & ~0x3FFF | UInt64(range)
+        lock = Self.lock(of: key, range)
     }
     /// A number, such as an account's. It is the same key as its decimal digits, in every language.
     @inlinable public init(_ key: some BinaryInteger) {
         if let small = Int64(exactly: key) { self.init(decimal: small) } else { self.init(utf8: String(key)) }
     }
     /// Without a `String`, since a shard with locks or moved ranges needs the key of every command.
-    @usableFromInline init(decimal key: Int64) {
-        self = withUnsafeTemporaryAllocation(byteCount: 20, alignment: 1) { digits in
+    @inlinable init(decimal key: Int64) {
+        range = KeyRange.of(decimal: key)
+        lock = Self.lock(ofDecimal: key, range)
+    }
+
+    // These three have no effects, so a caller that needs only the range does not compute the lock.
+    @usableFromInline @inline(never) @_effects(readonly)
+    static func lock(of key: UnsafeRawBufferPointer, _ range: Int) -> UInt64 {
+        let hash: UInt64 = KeyRange.tag(of: key).reduce(0xCBF2_9CE4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
+        return hash & ~0x3FFF | UInt64(range)
+    }
+    @usableFromInline @inline(never) @_effects(readonly)
+    static func lock(ofText key: String, _ range: Int) -> UInt64 {
+        var key = key
+        return key.withUTF8 { lock(of: UnsafeRawBufferPointer($0), range) }
+    }
+    @usableFromInline @inline(never) @_effects(readnone)
+    static func lock(ofDecimal key: Int64, _ range: Int) -> UInt64 {
+        withUnsafeTemporaryAllocation(byteCount: 20, alignment: 1) { digits in
             var (first, rest) = (digits.count, key.magnitude)
             repeat {
                 first -= 1
@@ -90,7 +122,7 @@ public struct ShardKey: Hashable, Sendable, ExpressibleByStringLiteral {
                 first -= 1
                 digits[first] = UInt8(ascii: "-")
             }
-            return ShardKey(UnsafeRawBufferPointer(rebasing: digits[first...]))
+            return lock(of: UnsafeRawBufferPointer(rebasing: digits[first...]), range)
         }
     }
     /// A key of text.

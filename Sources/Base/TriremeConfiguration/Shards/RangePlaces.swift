@@ -53,6 +53,12 @@
         return true
     }
 
+    /// Takes where the removed shards have left their ranges. A lost one may have told of a hand-over that the others have aborted.
+    package mutating func pass(removedIn map: ShardMap) {
+        runs.removeAll { map.wasRemoved($0.shard) }
+        merge(map.removed.flatMap(\.runs).filter { !map.wasRemoved($0.shard) })
+    }
+
     private func isNews(_ run: Run) -> Bool {
         var range = run.ranges.lowerBound
         while range < run.ranges.upperBound {

@@ -62,7 +62,8 @@ package final class ShardAtlas: Sendable {
     /// Takes only what a shard's own state has said ◆. Returns whether anything was new.
     @discardableResult package func learn(_ runs: [RangePlaces.Run]) -> Bool {
         state.withLock { state in
-            guard state.places.merge(runs) else { return false }
+            let living = runs.filter { !state.founding.wasRemoved($0.shard) }
+            guard state.places.merge(living) else { return false }
             (state.present, state.revision) = (nil, state.revision + 1)
             hasMoves.store(true, ordering: .releasing)
             return true
@@ -71,11 +72,10 @@ package final class ShardAtlas: Sendable {
 
     /// Takes a map with added or removed shards, or with other addresses.
     package func extend(to map: ShardMap) {
-        guard state.withLock({ map != $0.founding && map.follows($0.founding) }) else { return }
-        // First, so that no range leads to a shard that is gone.
-        learn(map.removed.flatMap(\.runs))
         state.withLock { state in
-            guard map.follows(state.founding) else { return }
+            guard map != state.founding, map.follows(state.founding) else { return }
+            state.places.pass(removedIn: map)
+            if !state.places.runs.isEmpty { hasMoves.store(true, ordering: .releasing) }
             (state.founding, state.present, state.revision) = (map, nil, state.revision + 1)
         }
     }

@@ -5,6 +5,8 @@ package struct TransactionPause: Sendable {
     private let id: TransactionHeader.ID
     private let rounds: TransactionRounds
     private let stepTimeout: Duration
+    /// They do not answer, and have no keys.
+    package var skipped: Set<Int> = []
 
     /// - Parameter id: a random number. Each pause needs a new one.
     package init(
@@ -40,7 +42,7 @@ package struct TransactionPause: Sendable {
         }
         try await inEachShard { try await drain($0) }
         // ◆ A shard that this process does not know would be missing from the copies, with its keys.
-        try await rounds.learnAllRanges(timeout: stepTimeout)
+        try await rounds.learnAllRanges(skipping: skipped, timeout: stepTimeout)
     }
 
     package func prolong(_ limit: Duration) async throws {
@@ -95,7 +97,9 @@ package struct TransactionPause: Sendable {
     /// It tries every shard, also after another has failed.
     private func inEachShard(_ work: @escaping @Sendable (Int) async throws -> Void) async throws {
         try await withThrowingTaskGroup { group in
-            for shard in rounds.router.map.shards { group.addTask { try await work(shard.id) } }
+            for shard in rounds.router.map.shards where !skipped.contains(shard.id) {
+                group.addTask { try await work(shard.id) }
+            }
             try await group.waitForAll()
         }
     }

@@ -15,7 +15,7 @@ public struct MoveProgress: Sendable, Equatable {
     public fileprivate(set) var longestFreeze: Duration = .zero
 
     /// Why the last attempt has failed, while the mover tries again.
-    package fileprivate(set) var obstacle: String?
+    package var obstacle: String?
     /// They are too large, and stay where they are.
     package fileprivate(set) var stuck: KeyRanges = KeyRanges([])
 
@@ -38,22 +38,37 @@ package struct Mover: Sendable {
 
     private let coordinator: Coordinator
     private let target: Int
+    private let onlySource: Int?
+    private let pace: MovePace
+    /// The directory has the target, and it takes only one shard with each number.
+    package var isTargetListed: Bool = false
     private var rounds: TransactionRounds { coordinator.rounds }
 
-    package init(_ coordinator: Coordinator, to target: Int) { (self.coordinator, self.target) = (coordinator, target) }
+    /// - Parameter source: ranges that somebody else takes from this shard meanwhile stay where they are.
+    package init(_ coordinator: Coordinator, from source: Int? = nil, to target: Int, pace: MovePace = .automatic) {
+        (self.coordinator, onlySource, self.target, self.pace) = (coordinator, source, target, pace)
+    }
 
-    package func move(_ ranges: KeyRanges, progress tell: (@Sendable (MoveProgress) -> Void)?)
+    package func move(
+        _ ranges: KeyRanges, after earlier: MoveProgress = MoveProgress(),
+        progress tell: (@Sendable (MoveProgress) -> Void)?
+    )
         async throws(TriremeError) -> MoveProgress
     {
         guard rounds.router.atlas[target] != nil else { throw rounds.router.map.unknown(target) }
-        var (progress, count, movedAt) = (MoveProgress(), 1, ContinuousClock.now)
+        var (progress, count, movedAt) = (earlier, 1, ContinuousClock.now)
+        progress.copiedBytes = 0
         var (source, isStreamed, longAttempts) = (Int?.none, false, 0)
+        var (watch, canBeLean, isPlain) = (IdleWatch([], rounds), false, false)
         try await checkCanMove(target)
-        try await checkIsOnlyOneWithItsNumber()
+        do { try await checkIsOnlyOneWithItsNumber() } catch {
+            // The first shard may be lost, and has no part in this move.
+            guard isTargetListed, TransactionRounds.passing.contains(error.code) else { throw error }
+        }
         try await checkHasRoom(for: ranges)
         while true {
             let left = ranges.all.map { (range: $0, owner: rounds.router.atlas.owner(ofRange: $0)) }.filter {
-                $0.owner != target && !progress.stuck.contains(range: $0.range)
+                $0.owner != target && onlySource ?? $0.owner == $0.owner && !progress.stuck.contains(range: $0.range)
             }
             progress.leftRanges = left.count + progress.stuck.count
             tell?(progress)
@@ -75,18 +90,25 @@ package struct Mover: Sendable {
                 if source != owner {
                     try await checkCanMove(owner)
                     isStreamed = try await canStream(from: owner)
+                    canBeLean = isStreamed ? try await haveLeanStreams([owner, target]) : false
                     if !isStreamed { try await survey(KeyRanges(own), at: owner) }
                     (source, movedAt, count) = (owner, .now, isStreamed ? RangeMove.rangesMaximum : 1)
+                    watch = IdleWatch([owner, target], rounds)
                     continue
                 }
                 let chunk = KeyRanges(own.prefix(count))
                 let request = RangeMove.Request(id: .random(), source: owner, target: target, ranges: chunk)
-                let streaming: @Sendable (Int) -> Void = { [progress] in
+                let streaming = StreamCopy.Terms(
+                    isLean: !exchange(&isPlain, with: false) && canBeLean, pace: pace, shards: watch
+                ) { [progress] in
                     var present = progress
                     present.copiedBytes = $0
                     tell?(present)
                 }
-                switch try await Transfer(coordinator, request, streaming: isStreamed ? streaming : nil).run() {
+                switch try await Transfer(
+                    coordinator, request, streaming: isStreamed ? streaming : nil
+                ).run() {
+                case .needsPlainStream: (isPlain, movedAt) = (true, .now)
                 case .moved(let bytes, let frozen):
                     progress.note(ranges: chunk.count, bytes: bytes, frozen: frozen)
                     (movedAt, longAttempts) = (.now, 0)
@@ -142,6 +164,14 @@ package struct Mover: Sendable {
     private func canStream(from source: Int) async throws(TriremeError) -> Bool {
         for shard in [source, target] {
             guard try await rounds.streams(of: shard, .linearizable)?.canStream == true else { return false }
+        }
+        return true
+    }
+
+    private func haveLeanStreams(_ shards: [Int]) async throws(TriremeError) -> Bool {
+        for shard in shards {
+            guard try await rounds.ask(.leanStreams, of: shard, timeout: Transfer.stepTimeout) == ShardInquiry.yes
+            else { return false }
         }
         return true
     }

@@ -2,6 +2,14 @@
 import TriremeConfiguration
 
 struct StreamCopy {
+    struct Terms: Sendable {
+        let isLean: Bool
+        let pace: MovePace
+        let shards: IdleWatch
+        /// Gets the bytes so far.
+        let tell: @Sendable (Int) -> Void
+    }
+
     /// Well below the time after which a host abandons the stream, unless the shard cannot order that either.
     private static var retryTimeout: Duration { .seconds(10) }
     private static var confirmBytes: UInt64 { 256 << 10 }
@@ -10,7 +18,7 @@ struct StreamCopy {
     private(set) var pieces: Int = 0
     private(set) var bytes: Int = 0
     private let rounds: TransactionRounds
-    private let tell: @Sendable (Int) -> Void
+    private let terms: Terms
     private var cursor: StreamCursor = StreamCursor()
     private var backlog: Int = 0
     private var confirmed: UInt64 = 0
@@ -18,9 +26,8 @@ struct StreamCopy {
     private var unconfirmed: StreamPiece?
     private var pace: StreamPace = StreamPace()
 
-    /// - Parameter tell: gets the bytes so far.
-    init(_ stream: RangeStream, through rounds: TransactionRounds, tell: @escaping @Sendable (Int) -> Void) {
-        (self.stream, self.rounds, self.tell) = (stream, rounds, tell)
+    init(_ stream: RangeStream, through rounds: TransactionRounds, _ terms: Terms) {
+        (self.stream, self.rounds, self.terms) = (stream, rounds, terms)
     }
 
     /// Returns a refusal, if there is one.
@@ -38,7 +45,7 @@ struct StreamCopy {
     mutating func catchUp(isFrozen: Bool) async throws(TriremeError) -> Transfer.Result? {
         var (progress, triedSince) = (StreamProgress(rangeBytes: stream.bytes), ContinuousClock.now)
         while true {
-            let begin = ContinuousClock.now
+            let (begin, before) = (ContinuousClock.now, bytes)
             do {
                 if let refusal = try await copyPiece(bytes: isFrozen ? StreamPace.bytesMaximum : pace.pieceBytes) {
                     return refusal
@@ -57,11 +64,18 @@ struct StreamCopy {
                 return .refused(.outrun, shard: stream.request.source)
             }
             guard !Task.isCancelled else { throw .moveIsCancelled }
-            // The last two hold where large values are replaced while they are copied.
-            let isBehind = backlog > 0 || cursor.walk == nil || stream.bytes > 0 && bytes > stream.bytes
-            let pause = isFrozen ? .zero : pace.note(took: begin.duration(to: .now), isBehind: isBehind)
+            let pause = isFrozen ? .zero : pause(afterBytes: bytes - before, took: begin.duration(to: .now))
             if pause > .zero { try? await Task.sleep(for: pause) }
         }
+    }
+
+    private mutating func pause(afterBytes count: Int, took time: Duration) -> Duration {
+        if let rate = terms.pace.bytesPerSecond, backlog == 0 {
+            return pace.note(bytes: count, took: time, bytesPerSecond: rate)
+        }
+        // The last two hold where large values are replaced while they are copied.
+        let isBehind = backlog > 0 || cursor.walk == nil || stream.bytes > 0 && bytes > stream.bytes
+        return pace.note(took: time, isBehind: terms.shards.areIdle() || isBehind)
     }
 
     private mutating func copyPiece(bytes wanted: Int) async throws(TriremeError) -> Transfer.Result? {
@@ -85,7 +99,7 @@ struct StreamCopy {
             (pieces, bytes) = (pieces + (contents.isEmpty ? 0 : 1), bytes + contents.count)
             // A piece that was read long ago says nothing of the present.
             (cursor, backlog, unconfirmed) = (next, isRepeated ? max(1, unread) : unread, nil)
-            tell(bytes)
+            terms.tell(bytes)
             return nil
         }
     }

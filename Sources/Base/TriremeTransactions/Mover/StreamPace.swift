@@ -27,6 +27,12 @@ package struct StreamPace {
         return Self.pause(after: time)
     }
 
+    /// The same for a pace that somebody has chosen. A piece has the bytes of 10 ms.
+    package mutating func note(bytes: Int, took time: Duration, bytesPerSecond rate: Double) -> Duration {
+        pieceBytes = max(Self.bytesMinimum, Int(min(rate / 100, Double(Self.bytesMaximum))))
+        return max(.zero, .seconds(Double(bytes) / rate) - time)
+    }
+
     /// A move keeps a nearby shard busy for a third of the time at most.
     package static func pause(after step: Duration) -> Duration { min(step * 2, .milliseconds(5)) }
 }

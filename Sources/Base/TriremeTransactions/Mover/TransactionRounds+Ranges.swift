@@ -72,23 +72,58 @@ extension TransactionRounds {
 
     /// Afterwards the atlas has every move that had finished before the call.
     ///
-    /// - Throws: where a shard does not answer, or where keys are in a shard that the atlas lacks.
-    package func learnAllRanges(timeout: Duration) async throws(TriremeError) {
-        let failures = await withTaskGroup(of: TriremeError?.self) { group in
-            for shard in router.map.shards {
-                group.addTask { await failureToLearnRanges(of: shard.id, timeout: timeout) }
-            }
-            return await group.reduce(into: [TriremeError]()) { if let failure = $1 { $0.append(failure) } }
+    /// - Returns: the shards that do not answer, and own no range.
+    /// - Throws: where another shard does not answer, or where keys are in a shard that the atlas lacks.
+    @discardableResult package func learnAllRanges(skipping skipped: Set<Int> = [], timeout: Duration)
+        async throws(TriremeError) -> Set<Int>
+    {
+        let silent = try await learnReachableRanges(skipping: skipped, timeout: timeout)
+        for shard in router.map.shards where !shard.ranges.isEmpty {
+            if let failure = silent[shard.id] { throw failure }
+            guard skipped.contains(shard.id) else { continue }
+            throw TriremeError(.conflict, "shard \(shard.id) has got ranges meanwhile: try again")
         }
-        if let failure = failures.first { throw failure }
+        return skipped.union(silent.keys)
+    }
+
+    /// The same without the moves between two shards that do not answer. Returns why each of those does not.
+    package func learnReachableRanges(skipping skipped: Set<Int> = [], timeout: Duration) async throws(TriremeError)
+        -> [Int: TriremeError]
+    {
+        let failures = await withTaskGroup(of: (Int, TriremeError?).self) { group in
+            for shard in router.map.shards where !skipped.contains(shard.id) {
+                group.addTask { (shard.id, await failureToLearnRanges(of: shard.id, timeout: timeout)) }
+            }
+            return await group.reduce(into: [Int: TriremeError]()) { $0[$1.0] = $1.1 }
+        }
+        let silences = Self.passing.union([.stopped, .diskFull, .damagedLog, .network])
+        if let failure = failures.values.first(where: { Task.isCancelled || !silences.contains($0.code) }) {
+            throw failure
+        }
+        return failures
+    }
+
+    /// Waits until the shard has no hand-over of these ranges open. The atlas then knows which of them it has.
+    package func awaitHandOvers(of ranges: KeyRanges, at shard: Int) async throws(TriremeError) {
+        let end = ContinuousClock.now + Transfer.stepTimeout * 2
+        while try await learnRanges(of: shard, timeout: Transfer.stepTimeout)?.undecided.overlaps(ranges) == true {
+            guard .now < end, (try? await Task.sleep(for: .milliseconds(20))) != nil else {
+                throw TriremeError(
+                    .outcomeUnknown,
+                    "shard \(shard) has voted for a hand-over, which stays open until the other shard answers: check that all shards run"
+                )
+            }
+        }
     }
 
     /// The ranges with a move that their source or target has forgotten, as after a restore of copies from different moments. Call it after
-    /// ``learnAllRanges(timeout:)``: each shard has to know by now what the atlas knew then.
-    package func disputedRanges(timeout: Duration) async throws(TriremeError) -> KeyRanges {
+    /// ``learnAllRanges(skipping:timeout:)``: each shard has to know by now what the atlas knew then.
+    package func disputedRanges(skipping skipped: Set<Int> = [], timeout: Duration) async throws(TriremeError)
+        -> KeyRanges
+    {
         let known = router.atlas.places.runs.filter { $0.epoch > 0 }
         var disputed: [Int] = []
-        for shard in known.isEmpty ? [] : router.map.shards.map(\.id) {
+        for shard in known.isEmpty ? [] : router.map.shards.map(\.id) where !skipped.contains(shard) {
             guard let report = try await learnRanges(of: shard, timeout: timeout) else { continue }
             var own = RangePlaces()
             own.merge(report.runs)
@@ -106,11 +141,11 @@ extension TransactionRounds {
     /// Gives those of the ranges that are disputed to one shard, with the keys that it has of them. Returns them.
     package func settle(_ ranges: KeyRanges, at owner: Int, timeout: Duration) async throws(TriremeError) -> KeyRanges {
         guard router.atlas[owner] != nil else { throw router.map.unknown(owner) }
-        try await learnAllRanges(timeout: timeout)
-        let disputed = try await disputedRanges(timeout: timeout).intersection(ranges)
+        let silent = try await learnAllRanges(timeout: timeout)
+        let disputed = try await disputedRanges(skipping: silent, timeout: timeout).intersection(ranges)
         guard !disputed.isEmpty else { return disputed }
         let epoch = (router.atlas.places.runs.map(\.epoch).max() ?? 0) + 1
-        let others = router.map.shards.map(\.id).filter { $0 != owner }
+        let others = router.map.shards.map(\.id).filter { $0 != owner && !silent.contains($0) }
         // Epoch 0 changes nothing, and shows whether the owner would refuse. The owner is last, so the ranges stay disputed until then.
         for (shard, epoch) in [(owner, UInt32(0))] + (others + [owner]).map({ ($0, epoch) }) {
             guard
@@ -119,8 +154,8 @@ extension TransactionRounds {
             else { continue }
             throw refusal.explanation(of: "the repair", at: shard).error
         }
-        try await learnAllRanges(timeout: timeout)
-        guard try await !disputedRanges(timeout: timeout).overlaps(disputed) else {
+        try await learnAllRanges(skipping: silent, timeout: timeout)
+        guard try await !disputedRanges(skipping: silent, timeout: timeout).overlaps(disputed) else {
             throw TriremeError(
                 .unavailable, "some of the ranges moved during the repair, and are still disputed: repeat it")
         }
@@ -139,7 +174,7 @@ extension TransactionRounds {
 }
 
 extension TriremeError {
-    static var moveIsCancelled: TriremeError { TriremeError(.notSubmitted, "the move was cancelled") }
+    package static var moveIsCancelled: TriremeError { TriremeError(.notSubmitted, "the move was cancelled") }
 
     /// An error of a local replica does not say which shard it is about, and one of a remote link does not say whose user it means.
     package func naming(_ shard: Int) -> TriremeError {

@@ -5,6 +5,8 @@ struct Transfer: Sendable {
     enum Result {
         case moved(bytes: Int, frozen: Duration)
         case refused(TransactionRefusal, shard: Int)
+        /// The sessions may be too large for a lean stream.
+        case needsPlainStream
     }
     static var stepTimeout: Duration { .seconds(5) }
     static var piecesInFlight: Int { 32 }
@@ -14,12 +16,12 @@ struct Transfer: Sendable {
 
     private let coordinator: Coordinator
     private let request: RangeMove.Request
-    private let tell: (@Sendable (Int) -> Void)?
+    private let terms: StreamCopy.Terms?
     private var rounds: TransactionRounds { coordinator.rounds }
 
-    /// - Parameter tell: gets the bytes of the stream so far. Without it there is no stream, and all is copied in the freeze.
-    init(_ coordinator: Coordinator, _ request: RangeMove.Request, streaming tell: (@Sendable (Int) -> Void)?) {
-        (self.coordinator, self.request, self.tell) = (coordinator, request, tell)
+    /// - Parameter terms: without them there is no stream, and all is copied in the freeze.
+    init(_ coordinator: Coordinator, _ request: RangeMove.Request, streaming terms: StreamCopy.Terms?) {
+        (self.coordinator, self.request, self.terms) = (coordinator, request, terms)
     }
 
     func run() async throws(TriremeError) -> Result {
@@ -27,7 +29,8 @@ struct Transfer: Sendable {
         defer { for keeper in keepers { keeper.cancel() } }
         do {
             let result = try await attempt()
-            if case .refused = result { await abandon() }
+            if case .moved = result { return result }
+            await abandon()
             return result
         } catch {
             await abandon()
@@ -52,13 +55,20 @@ struct Transfer: Sendable {
     private func attempt() async throws(TriremeError) -> Result {
         // A target that is down must not cost the ranges a freeze.
         try await rounds.learnRanges(of: request.target, timeout: Self.stepTimeout)
-        guard let tell else { return try await freeze(after: nil, waitingAtMost: .zero) }
+        guard let terms else { return try await freeze(after: nil, waitingAtMost: .zero) }
         let begin = ContinuousClock.now
-        let standing = try await rounds.send(.begin(request), to: request.source)
+        let standing = try await rounds.send(terms.isLean ? .beginLean(request) : .begin(request), to: request.source)
         guard case .streaming(let stream) = standing else { return .refused(standing.refusal, shard: request.source) }
-        var ahead = StreamCopy(stream, through: rounds, tell: tell)
-        if let refusal = try await ahead.prepareTarget() { return refusal }
-        if let refusal = try await ahead.catchUp(isFrozen: false) { return refusal }
+        var ahead = StreamCopy(stream, through: rounds, terms)
+        var refusal = try await ahead.prepareTarget()
+        do { if refusal == nil { refusal = try await ahead.catchUp(isFrozen: false) } } catch {
+            guard stream.isLean, error.code == .replyDropped else { throw error }
+            return .needsPlainStream
+        }
+        if case .refused(.outrun, _) = refusal, stream.isLean {
+            return .needsPlainStream
+        }
+        if let refusal { return refusal }
         return try await freeze(after: ahead, waitingAtMost: begin.duration(to: .now) * 2)
     }
 

@@ -18,6 +18,9 @@ package final class ChangeJournal {
     /// Why it is of no use any more.
     private(set) var loss: TransactionRefusal?
     private let isMoving: [Bool]
+    /// By key: the kind of a change that is noted only at the freeze.
+    private var postponed: [[UInt8]: UInt8] = [:]
+    private var postponedBytes: Int = 0
     @exclusivity(unchecked) private var bytes: [UInt8] = []
     /// The offset of the first byte.
     private var start: UInt64 = 0
@@ -50,6 +53,21 @@ package final class ChangeJournal {
             bytes[earlier...].starts(with: bytes[first...])
         else { return }
         bytes[earlier] = 1
+    }
+
+    /// Has the freeze note a change of this key, unless too many wait for that.
+    package func postpone(_ kind: UInt8, _ key: UnsafeRawBufferPointer) {
+        guard postponedBytes < Self.bytesMaximum / 8 else { return }
+        postponed[Array(key)] = kind
+        postponedBytes += Self.headerBytes + key.count
+    }
+    package func isPostponed(_ key: UnsafeRawBufferPointer) -> Bool {
+        !postponed.isEmpty && postponed[Array(key)] != nil
+    }
+    func freeze() {
+        for (key, kind) in exchange(&postponed, with: [:]).sorted(by: { $0.key.lexicographicallyPrecedes($1.key) }) {
+            key.withUnsafeBytes { note(kind, $0, UnsafeRawBufferPointer(start: nil, count: 0)) }
+        }
     }
 
     /// Shows the changes from an offset on while `body` returns true, and moves the offset past them.

@@ -86,13 +86,16 @@ final class MoveDesk {
     {
         guard contents.canStream else { throw .immovable }
         switch step {
-        case .begin(let request): return .streaming(try begin(request, contents))
+        case .begin(let request): return .streaming(try begin(request, isLean: false, contents))
+        case .beginLean(let request):
+            guard contents.hasLeanStreams else { throw .immovable }
+            return .streaming(try begin(request, isLean: true, contents))
         case .expect(let stream): try expect(stream, contents)
         case .fragment(let fragment): try add(fragment, contents)
         case .confirm(let stream, let changes): if journal?.stream == stream { journal?.forget(before: changes) }
         case .freeze(let stream):
             guard streams.outflow == stream else { throw .abandoned }
-            guard stream.version == contents.version else { throw .mixedVersions }
+            guard stream.fits(contents) else { throw .mixedVersions }
             return .frozen(try freeze(stream.request, contents, obstacle))
         case .decline(let id, let freeBytes):
             for stream in streams.inflows where stream.request.id == id {
@@ -117,9 +120,11 @@ final class MoveDesk {
         let limit = request.ranges.count == 1 || isStreamed ? RangeMove.bytesMaximum : RangeMove.sharedBytesMaximum
         do throws(TransactionRefusal) {
             let bytes =
-                isStreamed
-                ? try contents.exportRest(of: request.ranges) : try contents.export(request.ranges, bytesMaximum: limit)
+                if let stream = streams.outflow { try contents.exportRest(of: stream) } else {
+                    try contents.export(request.ranges, bytesMaximum: limit)
+                }
             guard bytes.count <= limit else { throw .tooLarge }
+            journal?.freeze()
             return ranges.freeze(request, contents: bytes, at: contents.now, version: contents.version)
         } catch {
             abandon(request.id, contents)
@@ -156,24 +161,28 @@ final class MoveDesk {
 
     // MARK: Streams
 
-    private func begin(_ request: RangeMove.Request, _ contents: some MovingContents) throws(TransactionRefusal)
+    private func begin(_ request: RangeMove.Request, isLean: Bool, _ contents: some MovingContents)
+        throws(TransactionRefusal)
         -> RangeStream
     {
         if let stream = streams.outflow, stream.request == request { return stream }
         if let other = streams.outflow { throw ranges.isPrepared(other.request.id) ? .locked : .busy }
         try ranges.checkCanLeave(request)
         let bytes = try contents.bytes(leaving: request.ranges)
-        let stream = RangeStream(request: request, number: ranges.nextNumber(), bytes: bytes, version: contents.version)
+        let stream = RangeStream(
+            request: request, number: ranges.nextNumber(), bytes: bytes,
+            version: contents.version + (isLean ? RangeStream.leanMark : 0))
         streams.begin(stream)
         journal = ChangeJournal(stream)
         tell(contents)
+        if isLean { contents.beginLean(stream, isSource: true) }
         return stream
     }
 
     private func expect(_ stream: RangeStream, _ contents: some MovingContents) throws(TransactionRefusal) {
         let request = stream.request
         guard request.isWellFormed, (0...1 << 56).contains(stream.bytes) else { throw .malformed }
-        guard stream.version == contents.version else { throw .mixedVersions }
+        guard stream.fits(contents) else { throw .mixedVersions }
         guard streams[source: request.source] != stream else { return }
         try ranges.checkCanArrive(request)
         if let earlier = streams[source: request.source], earlier.number < stream.number {
@@ -192,12 +201,13 @@ final class MoveDesk {
         ranges.noteOwner(before: request)
         streams.expect(stream)
         tell(contents)
+        if stream.isLean { contents.beginLean(stream, isSource: false) }
     }
 
     private func add(_ fragment: StreamFragment, _ contents: some MovingContents) throws(TransactionRefusal) {
         guard let piece = try streams.add(fragment), let stream = streams[source: fragment.source] else { return }
         do throws(TransactionRefusal) {
-            guard stream.version == contents.version else { throw .mixedVersions }
+            guard stream.fits(contents) else { throw .mixedVersions }
             try contents.apply(piece, of: stream)
         } catch {
             streams.refuse(source: fragment.source, error)
@@ -242,17 +252,18 @@ final class MoveDesk {
 
     func commit(_ move: RangeMove, sourceTime: UInt64, _ contents: some MovingContents) {
         let (bytes, request, isSource) = (ranges.commit(move), move.request, ranges.isSource(of: move))
-        switch (isSource, (isSource ? streams.outflow : streams[source: request.source])?.request == request) {
-        case (true, false): contents.remove(request.ranges)
-        case (false, false): contents.insert(bytes, of: request.ranges, sourceTime: sourceTime)
-        case (true, true):
+        let stream = isSource ? streams.outflow : streams[source: request.source]
+        switch (isSource, stream?.request == request ? stream : nil) {
+        case (true, nil): contents.remove(request.ranges)
+        case (false, nil): contents.insert(bytes, of: request.ranges, sourceTime: sourceTime)
+        case (true, _?):
             streams.commitOutflow()
             tell(contents)
             contents.removeRest(of: request.ranges)
-        case (false, true):
+        case (false, let stream?):
             streams.commitInflow(source: request.source)
             tell(contents)
-            contents.insert(rest: bytes, of: request.ranges, sourceTime: sourceTime)
+            contents.insert(rest: bytes, of: stream, sourceTime: sourceTime)
         }
         contents.announce(
             RangeChange(ranges: request.ranges, source: request.source, target: request.target, hasArrived: !isSource))

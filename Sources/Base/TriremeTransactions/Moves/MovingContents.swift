@@ -30,16 +30,19 @@ package protocol MovingContents {
     /// What the ranges occupy, or 0 if that is unknown. It throws where they could not leave.
     func bytes(leaving ranges: KeyRanges) throws(TransactionRefusal) -> Int
     func checkTakes(_ stream: RangeStream) throws(TransactionRefusal)
+    var hasLeanStreams: Bool { get }
+    /// Called in both shards before the first piece.
+    func beginLean(_ stream: RangeStream, isSource: Bool)
     /// The service notes its changes in the journal from now on, and shows no key of the hidden ranges.
     func follow(_ journal: ChangeJournal?, hiding hidden: KeyRanges)
     /// After an error the ranges may have any part of the piece.
     func apply(_ piece: [UInt8], of stream: RangeStream) throws(TransactionRefusal)
 
     /// The *rest* is what no piece has. It is taken at the freeze, and counts from the commit on.
-    func exportRest(of ranges: KeyRanges) throws(TransactionRefusal) -> [UInt8]
+    func exportRest(of stream: RangeStream) throws(TransactionRefusal) -> [UInt8]
     func accepts(rest: [UInt8]) -> Bool
     func removeRest(of ranges: KeyRanges)
-    func insert(rest: [UInt8], of ranges: KeyRanges, sourceTime: UInt64)
+    func insert(rest: [UInt8], of stream: RangeStream, sourceTime: UInt64)
 
     /// Removes a few keys of these ranges. Returns the ranges that may have more, and where to go on.
     func clear(_ ranges: KeyRanges, from place: UInt64) -> (left: KeyRanges, next: UInt64)
@@ -49,6 +52,7 @@ package protocol MovingContents {
 package protocol InquiredContents {
     var takesSteps: Bool { get }
     var hasQueues: Bool { get }
+    var hasLeanStreams: Bool { get }
     var canMove: Bool { get }
     var canStream: Bool { get }
     /// `nil` where the service cannot tell.

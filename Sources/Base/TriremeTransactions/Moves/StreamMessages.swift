@@ -8,8 +8,15 @@ package struct RangeStream: Sendable, Equatable {
     package let number: UInt64
     /// What the ranges occupied at the start; 0 where the service cannot tell.
     package let bytes: Int
-    /// The source's. Pieces of two versions are never mixed.
+    /// The source's, plus ``leanMark``. Pieces of two versions are never mixed, so a shard without lean streams refuses one.
     package let version: Int
+
+    static var leanMark: Int { 1 << 32 }
+    /// Its pieces also have what would otherwise be copied in the freeze, such as sessions.
+    package var isLean: Bool { version >= Self.leanMark }
+    func fits(_ contents: some MovingContents) -> Bool {
+        version == contents.version || contents.hasLeanStreams && version == contents.version + Self.leanMark
+    }
 }
 
 package enum StreamStep: Sendable, Equatable {
@@ -24,6 +31,8 @@ package enum StreamStep: Sendable, Equatable {
     case decline(TransactionHeader.ID, freeBytes: Int)
     /// Removes some of the keys that the shard has and does not own. The answer is `waiting` while more are left.
     case clear
+    /// As `begin`, for two shards that have lean streams.
+    case beginLean(RangeMove.Request)
 }
 
 /// As much of a piece as fits into a command.

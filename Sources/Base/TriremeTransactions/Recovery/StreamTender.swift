@@ -39,8 +39,13 @@ final class StreamTender: Sendable {
     }
 
     private func clear(_ rounds: TransactionRounds) async {
+        let watch = IdleWatch([shard], rounds)
         while case let begin = ContinuousClock.now, (try? await rounds.send(.clear, to: shard)) == .waiting {
-            try? await Task.sleep(for: StreamPace.pause(after: begin.duration(to: .now)))
+            if watch.areIdle() {
+                _ = try? await rounds.sendAll(Array(repeating: .stream(.clear), count: 8), to: shard)
+            } else {
+                try? await Task.sleep(for: StreamPace.pause(after: begin.duration(to: .now)))
+            }
         }
         state.withLock { $0.isClearing = false }
     }

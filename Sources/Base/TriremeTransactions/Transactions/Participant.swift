@@ -20,6 +20,9 @@ package final class Participant: LockKeeper {
 
     /// While it is false, ``obstacle(to:writes:)`` finds none.
     @exclusivity(unchecked) package private(set) var hasObstacles: Bool = false
+    package let obstructed: ObstructedRanges = ObstructedRanges()
+    /// The commands and reads of clients that this replica has executed. The service adds whole batches, and steps take themselves off.
+    @exclusivity(unchecked) package var requestCount: Int = 0
     private var votes: VoteTable = VoteTable()
     private var pauses: Pauses = Pauses()
     private var tally: CommitTally = CommitTally()
@@ -46,13 +49,20 @@ package final class Participant: LockKeeper {
         figures.lockedSince = oldestLockTime.map { .now - .microseconds(max($0, now ?? 0) - $0) }
         signal?.figures = figures
         signal?.hasRecords = !votes.isEmpty || !moves.isIdle
-        if exchange(&toldChanges, with: moves.changes) != moves.changes { signal?.tell(moves.view) }
+        if exchange(&toldChanges, with: moves.changes) != moves.changes {
+            obstructed.setGates(of: ranges)
+            signal?.tell(moves.view)
+        }
+        obstructed.removeLocks()
+        obstructed.add(locks: votes.locks)
+        obstructed.add(locks: queue.sharedKeys)
     }
 
     // MARK: Commands and reads
 
     /// Why a command or a read must not touch a key ◆.
     package func obstacle(to key: ShardKey, writes: Bool) -> ShardNotice? {
+        guard obstructed.contains(key.range) else { return nil }
         let gate = ranges[key.range]
         if gate == .gone, let run = ranges.stored.places[key.range] { return .moved(run) }
         return isHeld(KeyLock(key.lock, isShared: !writes)) ? .locked : nil
@@ -85,6 +95,7 @@ package final class Participant: LockKeeper {
     package var hiddenRanges: KeyRanges { moves.hidden }
 
     package func answer(_ inquiry: ShardInquiry, of contents: some InquiredContents) -> [UInt8] {
+        requestCount &-= 1
         switch inquiry {
         case .backlog:
             var backlog = votes.backlog
@@ -103,12 +114,20 @@ package final class Participant: LockKeeper {
         case .nextPiece(let stream, let cursor, let bytes):
             return TransactionCoding.streamPieces.encode(moves.piece(of: stream, from: cursor, bytes: bytes, contents))
         case .sizes: return contents.sizes.map(TransactionCoding.sizes.encode) ?? []
+        case .requestCount: return TransactionCoding.counts.encode(requestCount)
+        case .leanStreams: return contents.hasLeanStreams ? ShardInquiry.yes : []
+        case .openVote(let id):
+            let locks = (votes[prepared: id]?.locks ?? []) + queue.sharedKeys(of: id)
+            let move = votes[prepared: id]?.move
+            return TransactionCoding.openVotes.encode(
+                OpenVote(lockedRanges: move?.request.ranges ?? KeyRanges(locks.map(KeyRange.of(lock:))), move: move))
         }
     }
 
     // MARK: Steps
 
     package func execute(_ step: TransactionStep, on contents: some ShardContents) -> TransactionStanding {
+        if !step.isOfClient { requestCount &-= 1 }
         let standing = perform(step, on: contents)
         room.serve(contents, at: self, mayBeFree: step.mayFreeKeys)
         publish(at: contents.now)
@@ -192,6 +211,8 @@ package final class Participant: LockKeeper {
                 header: header, member: member, commands: commands, replies: replies,
                 locks: needed.filter { !$0.isShared }.map(\.key),
                 version: contents.version, since: contents.now))
+        // ◆ A waiter may be tried within this step.
+        obstructed.add(locks: locks)
         room.share(needed.filter(\.isShared).map(\.key), with: header.id)
         return .prepared(replies: replies, version: contents.version)
     }
@@ -333,6 +354,7 @@ package final class Participant: LockKeeper {
 }
 
 extension TransactionStep {
+    fileprivate var isOfClient: Bool { if case .prepare = self { true } else { false } }
     /// Whether a waiter may go on after it. A prepare for one shard commits at once, but it only takes free keys.
     fileprivate var mayFreeKeys: Bool {
         switch self {

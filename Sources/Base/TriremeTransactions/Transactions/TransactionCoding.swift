@@ -26,8 +26,19 @@ package enum ShardInquiry: Sendable {
     case nextPiece(RangeStream, from: StreamCursor, bytes: Int)
     /// For ``ShardSizes``. The answer is empty where the service cannot tell.
     case sizes
+    /// For a number that rises with each command or read of a client. It differs between replicas.
+    case requestCount
+    /// For the ``OpenVote`` of a prepared transaction or move.
+    case openVote(TransactionHeader.ID)
+    /// Whether the shard has lean streams.
+    case leanStreams
 
     package static let yes: [UInt8] = [1]
+}
+
+struct OpenVote: Sendable {
+    let lockedRanges: KeyRanges
+    let move: RangeMove?
 }
 
 package struct RangeReport: Sendable {
@@ -60,6 +71,8 @@ package enum TransactionCoding {
     package static let streamReports: Wire<StreamReport> = wire()
     package static let streamPieces: Wire<StreamPiece> = wire()
     package static let sizes: Wire<ShardSizes> = wire()
+    static let counts: Wire<Int> = wire()
+    static let openVotes: Wire<OpenVote> = wire()
     package static let wishes: Wire<[String: KeyRanges]> = wire()
 
     package static func step(from bytes: UnsafeRawBufferPointer) -> TransactionStep? { value(from: bytes, steps) }

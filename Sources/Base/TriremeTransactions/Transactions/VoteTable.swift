@@ -33,7 +33,7 @@ struct VoteTable {
     private var finishedCount: UInt64 = 0
     private var finishedBytes: Int = 0
     private var outcomes: [TransactionHeader.ID: [[UInt8]]?] = [:]
-    private var locks: Set<UInt64> = []
+    private(set) var locks: Set<UInt64> = []
     /// How many of the commits name each partner.
     private var partners: [Int: Int] = [:]
 

@@ -5,6 +5,7 @@ import Trireme
 import TriremeClient
 import TriremeClientProtocol
 import TriremeRuntime
+import TriremeShards
 
 final class AttachedEnd: ShardEnd {
     @exclusivity(unchecked) fileprivate var client: Client
@@ -13,6 +14,8 @@ final class AttachedEnd: ShardEnd {
     /// It runs on the reactor's thread, so it never waits, and nothing rings its bell.
     let isOfAgent: Bool
     var port: ClientPort { client.port }
+    /// Set for a host's client.
+    @exclusivity(unchecked) var detour: Detour?
     private let bell: Bell
     private let feeds: AttachedFeeds
     private let isWoken: Atomic<Bool> = Atomic(false)
@@ -39,7 +42,8 @@ final class AttachedEnd: ShardEnd {
 
     var descriptor: Int32 { bell.descriptor }
     var outstanding: Int { client.outstanding + feeds.outstanding }
-    var isUsedUp: Bool { replica.hasEnded && outstanding == 0 }
+    var isUsedUp: Bool { (replica.hasEnded || isLeaving) && outstanding == 0 }
+    var isLeaving: Bool { detour?.isOn == true || detour != nil && replica.hasEnded && replica.host.wasRemoved }
     var session: trireme_session { trireme_session(cluster: trireme_cluster(client.cluster), number: 0) }
     func waitUntilConnected(timeout: Duration?) {}
 

@@ -135,7 +135,8 @@ final class HostHandle: @unchecked Sendable {
         return try RoutedEnd(following: map) {
             [settings, host, started] (shard, _, use) throws(TriremeError) in
             let own = started.handles.withLock { $0[shard.id] }?.replica
-            guard let replica = own, !replica.host.isWitness, host.hasSeat(in: shard.id),
+            let detour = host.detour(of: shard.id)
+            guard let replica = own, !replica.host.isWitness, !detour.isOn, host.hasSeat(in: shard.id),
                 !replica.hasEnded || host.isAlone(in: shard.id)
             else {
                 let present = host.map[shard.id] ?? shard
@@ -146,7 +147,9 @@ final class HostHandle: @unchecked Sendable {
             }
             var attaching = trireme_attach_options()
             attaching.outstanding = use == .feeds ? 1 : options.outstanding
-            return try AttachedEnd(to: replica, attaching)
+            let end = try AttachedEnd(to: replica, attaching)
+            end.detour = detour
+            return end
         }
     }
 

@@ -13,6 +13,8 @@ final class MergedSubscription {
         var bytes: Int = 0
         var asked: UInt64?
         var failure: KeptCompletion?
+        /// That is why it has failed.
+        var isRemoved: Bool = false
     }
     /// A shard's feed pauses while so much of it waits, and goes on below a quarter of that. Its replica keeps the rest.
     private static var laneBytes: Int { 4 << 20 }
@@ -21,6 +23,9 @@ final class MergedSubscription {
     /// After the entries that were handed out.
     private(set) var cursor: ShardCursor
     private let kind: FeedKind
+    /// Of a feed of all shards: how many places of the map it has seen.
+    private var knownPlaces: Int?
+    private var knownRemovals: Int
     private let ends: ShardEnds
     /// Gives tags that no other merge of this client has.
     private let nextTag: () -> UInt64
@@ -38,6 +43,8 @@ final class MergedSubscription {
         if shards.isEmpty, let gone = request.shards?.first { throw .removed(shard: gone) }
         var start = request.cursor ?? ShardCursor()
         try start.pass(removedIn: ends.map, of: request.kind, among: request.shards, otherStart: request.start)
+        knownRemovals = ends.map.removed.count
+        knownPlaces = request.shards == nil ? ends.map.shards.count : nil
         (tag, kind, cursor) = (request.tag, request.kind, start)
         (self.ends, self.nextTag, merge) = (ends, nextTag, FeedMerge(shards: shards))
         for shard in shards {
@@ -70,7 +77,9 @@ final class MergedSubscription {
             kept.completion.tag = tag
             guard kept.completion.kind == TRIREME_ENTRY else {
                 kept.bytes = Array("shard \(shard): ".utf8) + kept.bytes
-                (lane.failure, lane.tag) = (kept, nil)
+                (lane.failure, lane.tag, lane.isRemoved) = (end.isLeaving ? nil : kept, nil, end.isOfRemovedShard)
+                lane.start =
+                    lane.start.position == nil ? cursor.positions[shard].map(FeedStart.after) ?? lane.start : lane.start
                 break
             }
             // The cursor must name a shard whose entries still wait, or a restart would begin somewhere else.
@@ -85,11 +94,13 @@ final class MergedSubscription {
             merge.pass(progress.passed, in: shard)
             cursor.positions[shard] = cursor.positions[shard] ?? progress.origin
         }
-        if lane.bytes >= Self.laneBytes { pause(shard) }
+        // A feed whose replica has left this host goes on at another one.
+        if lane.bytes >= Self.laneBytes { pause(shard) } else { release(0, of: shard) }
     }
 
     /// Hands out entries until it has to wait or has ended. Returns how many.
     func deliver(limit: Int, into completions: inout Completions) -> Int {
+        followAddedShards()
         var count = 0
         while count < limit, outcome == nil {
             switch merge.next() {
@@ -98,6 +109,7 @@ final class MergedSubscription {
                 (cursor.positions[shard], count) = (kept.completion.position.verbatim, count + 1)
                 release(kept.footprint, of: shard)
             case .wait(let shards, let time):
+                if shards.contains(where: dropIfRemoved) { continue }
                 for shard in shards { wait(for: shard, beyond: time) }
                 return count
             }
@@ -105,16 +117,51 @@ final class MergedSubscription {
         return count
     }
 
+    private func followAddedShards() {
+        // A shard may have come and gone since the last map.
+        for gone in ends.map.removed.dropFirst(exchange(&knownRemovals, with: ends.map.removed.count))
+        where knownPlaces != nil && ends.map[gone.id] == nil {
+            pass(removed: gone.id, from: .first)
+        }
+        while outcome == nil, let place = knownPlaces, place < ends.map.shards.count {
+            let shard = ends.map.shards[place].id
+            (knownPlaces, lanes[shard]) = (
+                place + 1, Lane(place: place, start: cursor.positions[shard].map(FeedStart.after) ?? .first)
+            )
+            merge.add(shard: shard)
+            release(0, of: shard)
+        }
+    }
+
+    /// The shard has no entry waiting. The merge goes on without it, unless the consumer has missed some ◆.
+    private func dropIfRemoved(_ shard: Int) -> Bool {
+        guard let lane = lanes[shard], lane.isRemoved, ends.map.wasRemoved(shard) else { return false }
+        pass(removed: shard, from: lane.start)
+        lanes[shard] = nil
+        merge.pass(.max, in: shard)
+        if lanes.isEmpty { end(lane.failure) }
+        return true
+    }
+
+    private func pass(removed shard: Int, from start: FeedStart) {
+        do { try cursor.pass(removedIn: ends.map, of: kind, among: [shard], otherStart: start) } catch {
+            end(KeptCompletion(.refused(error), tag: tag))
+        }
+    }
+
     private func release(_ bytes: Int, of shard: Int) {
         lanes[shard]?.bytes -= bytes
         guard let lane = lanes[shard], lane.tag == nil, lane.failure == nil, lane.bytes < Self.laneBytes / 4 else {
             return
         }
-        do { try follow(shard) } catch { lanes[shard]?.failure = KeptCompletion(.refused(error), tag: tag) }
+        do { try follow(shard) } catch {
+            lanes[shard]?.failure = KeptCompletion(.refused(error), tag: tag)
+            lanes[shard]?.isRemoved = error.isShardRemoval
+        }
     }
 
     private func wait(for shard: Int, beyond time: UInt64?) {
-        guard let lane = lanes[shard] else { return }
+        guard let lane = lanes[shard], !lane.isRemoved else { return }
         // A shard that has failed never passes the time, and is never left out.
         if let failure = lane.failure { return end(failure) }
         guard let time, let inner = lane.tag, lane.asked != time else { return }
@@ -125,7 +172,10 @@ final class MergedSubscription {
     private func follow(_ shard: Int) throws(TriremeError) {
         guard var lane = lanes[shard] else { return }
         let inner = nextTag()
-        try ends.end(at: lane.place, for: .feeds).subscribe(Subscription(kind: kind, start: lane.start, tag: inner))
+        let end = try ends.end(at: lane.place, for: .feeds)
+        try end.subscribe(Subscription(kind: kind, start: lane.start, tag: inner))
+        // ◆ If the replica leaves before its first entry, the feed must not begin later at the next one.
+        cursor.positions[shard] = cursor.positions[shard] ?? end.progress(of: inner)?.origin
         (lane.tag, lane.asked) = (inner, nil)
         lanes[shard] = lane
     }

@@ -49,11 +49,12 @@ final class Merges {
         }
     }
 
-    func deliver(limit: Int, into completions: inout Completions) {
+    /// - Parameter entries: false hands out only the outcomes of those that have ended.
+    func deliver(limit: Int, entries: Bool, into completions: inout Completions) {
         var (left, place) = (limit, 0)
         while left > 0, place < running.count {
             let subscription = running[place]
-            left -= subscription.deliver(limit: left, into: &completions)
+            if entries { left -= subscription.deliver(limit: left, into: &completions) }
             guard left > 0, let outcome = subscription.outcome else {
                 place += 1
                 continue

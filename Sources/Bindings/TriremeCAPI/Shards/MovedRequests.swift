@@ -5,7 +5,9 @@ import TriremeClient
 
 /// A shard that has lost ranges takes no new requests until it has answered the earlier ones, so those of one key keep their order.
 final class MovedRequests {
-    private var waiting: Fifo<MovedRequest> = Fifo()
+    /// Each with the shard that has its key, or once had it.
+    private var waiting: Fifo<(request: MovedRequest, shard: Int)> = Fifo()
+    private var fetchedAt: ContinuousClock.Instant = .now
     private var draining: Set<Int> = []
     private var places: RangePlaces = RangePlaces()
     /// The places that route new requests. They change only when all shards are drained.
@@ -26,15 +28,22 @@ final class MovedRequests {
     /// Until all shards are drained, a route may still lead to one that was removed.
     func holdsBack(_ shard: Int, in map: ShardMap) -> Bool {
         draining.contains(shard) || shard == lostShard || map.wasRemoved(shard)
+            || draining.contains(where: map.wasRemoved)
     }
 
-    func learn(_ map: ShardMap) { places.merge(map.removed.flatMap(\.runs)) }
+    func learn(_ map: ShardMap) { places.pass(removedIn: map) }
     func noteRemoval(of shard: Int, _ ends: ShardEnds) { if !ends.map.wasRemoved(shard) { lostShard = shard } }
 
     func add(_ request: MovedRequest, from shard: Int) {
-        waiting.append(request)
+        waiting.append((request, request.run?.shard ?? shard))
         draining.insert(shard)
-        places.merge([request.run])
+        if let run = request.run { places.merge([run]) }
+    }
+
+    /// For a client with subscriptions, which have to find added shards. Returns whether the map is new enough to keep the merged order.
+    func refreshMap(for ends: ShardEnds) -> Bool {
+        if .now >= fetchedAt + .seconds(1), (try? fetchMap(for: ends)) != false { fetchedAt = .now }
+        return .now < fetchedAt + .seconds(2)
     }
 
     /// Sends what waits, as far as there is room. Returns whether new requests may go again.
@@ -44,9 +53,9 @@ final class MovedRequests {
             lostShard = nil
         }
         while !waiting.isEmpty, completions.room > 0 {
-            let request = waiting[0]
+            let (request, shard) = waiting[0]
             do throws(TriremeError) {
-                guard let place = try place(of: request.run, in: ends) else { return false }
+                guard let place = try place(of: request, after: shard, in: ends) else { return false }
                 try (ends.end(at: place, for: .requests) as? RemoteEnd)?.resubmit(request)
             } catch {
                 guard error.code != .overloaded else { return false }
@@ -63,17 +72,24 @@ final class MovedRequests {
             isDrained = false
         }
         guard waiting.isEmpty, isDrained else { return false }
+        learn(ends.map)
         ends.adopt(ends.map.applying(places))
         (draining, adopted) = ([], places)
         return true
     }
 
     /// `nil` while the map is asked for.
-    private func place(of run: RangePlaces.Run, in ends: ShardEnds) throws(TriremeError) -> Int? {
-        let shard = run.shard
-        if ends.map[shard] == nil, !ends.map.wasRemoved(shard), try !fetchMap(for: ends) { return nil }
-        // The notice does not say which of its ranges has the key.
-        guard !ends.map.wasRemoved(shard) else { throw .removed(shard: shard) }
+    private func place(of request: MovedRequest, after named: Int, in ends: ShardEnds) throws(TriremeError) -> Int? {
+        if ends.map[named] == nil || request.run == nil, !ends.map.wasRemoved(named), try !fetchMap(for: ends) {
+            return nil
+        }
+        var shard = named
+        if request.run == nil || ends.map.wasRemoved(named) {
+            // A notice does not say which of its ranges has the key.
+            guard let range = request.range else { throw .removed(shard: named) }
+            if places[range]?.shard == named { learn(ends.map) }
+            shard = places[range]?.shard ?? ends.map.shard(ofRange: range)
+        }
         guard let place = ends.map.shards.firstIndex(where: { $0.id == shard }) else {
             throw TriremeError(
                 .invalidConfiguration,
@@ -96,6 +112,8 @@ final class MovedRequests {
             lookup = (client, since)
             return false
         }
+        // Requests may still wait there, and routes may still lead there.
+        draining.formUnion(map.removed.map(\.id).filter { !ends.map.wasRemoved($0) })
         ends.extend(to: map)
         ends.adopt(ends.map.applying(adopted))
         learn(map)
@@ -105,8 +123,11 @@ final class MovedRequests {
     /// Gives back the tags of a client that closes.
     func close() -> [KeptCompletion] {
         var remains: [KeptCompletion] = []
-        while let request = waiting.popFirst() {
-            remains.append(KeptCompletion(.refused(TriremeError(.notice(.moved(request.run)))), tag: request.tag))
+        while let (request, shard) = waiting.popFirst() {
+            remains.append(
+                KeptCompletion(
+                    .refused(request.run.map { TriremeError(.notice(.moved($0))) } ?? .removed(shard: shard)),
+                    tag: request.tag))
         }
         return remains
     }

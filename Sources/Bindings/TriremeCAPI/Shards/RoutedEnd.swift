@@ -154,17 +154,18 @@ final class RoutedEnd: ClientEnd {
         }
     }
 
-    /// Requests need no key where there is only one shard.
+    /// Requests need no key where one shard has all ranges.
     private func withOnlyShard<Value>(_ body: (any ShardEnd) throws(TriremeError) -> Value) throws(TriremeError)
         -> Value
     {
         let ends = try known().ends
-        guard ends.map.shards.count == 1 else {
+        let place = ends.map.place(ofRange: 0)
+        guard ends.map.shards.count == 1 || ends.map.shards[place].ranges.first?.count == KeyRange.count else {
             throw .argument(
                 "the cluster has \(ends.map.shards.count) shards, so each request needs a key: call trireme_submit_by_key or trireme_read_by_key"
             )
         }
-        return try noting { () throws(TriremeError) in try body(end(at: 0, of: ends)) }
+        return try noting { () throws(TriremeError) in try body(end(at: place, of: ends)) }
     }
     func submit(_ commands: SizedArray<trireme_command>, taken: inout Int) throws(TriremeError) {
         try withOnlyShard { (end) throws(TriremeError) in try end.submit(commands, taken: &taken) }
@@ -224,8 +225,14 @@ final class RoutedEnd: ClientEnd {
         guard let (ends, merges) = shards else { return false }
         ends.look()
         merges.receive { moved?.noteRemoval(of: $0, ends) }
+        if merges.count > 0, let map = hostMap?(),
+            map.removed.count != ends.map.removed.count || map.shards.last?.id ?? 0 > ends.map.shards.last?.id ?? 0
+        {
+            ends.extend(to: map)
+        }
+        let mayDeliver = merges.count == 0 || moved?.refreshMap(for: ends) != false
         // Entries get half of the room first, so that neither kind starves the other.
-        merges.deliver(limit: (completions.room + 1) / 2, into: &completions)
+        merges.deliver(limit: (completions.room + 1) / 2, entries: mayDeliver, into: &completions)
         let hadNews =
             completions.room > 0
             && ends.serve(.requests, untilFull: true) { place, end in
@@ -234,7 +241,7 @@ final class RoutedEnd: ClientEnd {
                 return completions.room == 0
             }
         let hasFollowed = moved?.isIdle == false && moved?.advance(ends, into: &completions) == true
-        merges.deliver(limit: completions.room, into: &completions)
+        merges.deliver(limit: completions.room, entries: mayDeliver, into: &completions)
         ends.flush()
         if ends.hasDue || completions.room == 0 { bell.ring() }
         return hadNews || hasFollowed

@@ -15,10 +15,13 @@ protocol ShardEnd: ClientEnd {
     /// Whether it can take no more requests, and has given back all tags.
     var isUsedUp: Bool { get }
     var isOfRemovedShard: Bool { get }
+    /// Its replica is about to go, so it only waits for its last replies.
+    var isLeaving: Bool { get }
 }
 
 extension ShardEnd {
     var isOfRemovedShard: Bool { false }
+    var isLeaving: Bool { false }
 }
 
 /// One descriptor for many.
@@ -90,7 +93,12 @@ final class ShardEnds {
     func end(at place: Int, for use: Use) throws(TriremeError) -> any ShardEnd {
         let slot = 2 &* place &+ use.rawValue
         if !exchange(&slots[slot].isUnflushed, with: true) { unflushed.append(slot) }
-        if let end = slots[slot].end, !end.isUsedUp { return end }
+        if let end = slots[slot].end, !end.isUsedUp {
+            guard use == .requests, end.isLeaving else { return end }
+            throw TriremeError(
+                .overloaded,
+                "the shard is leaving this host, and earlier requests are answered first: poll, and try again")
+        }
         let end = try make(map.shards[place], map, use)
         try epoll.add(end.descriptor, id: UInt64(slot))
         if let former = exchange(&slots[slot].end, with: end) { replaced.append(former) }

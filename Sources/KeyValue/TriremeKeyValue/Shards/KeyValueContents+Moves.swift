@@ -25,13 +25,21 @@ extension KeyValueContents {
         }
     }
 
+    var hasLeanStreams: Bool { storeVersion >= KeyValueShard.leanStreamsVersion }
+    func beginLean(_ stream: RangeStream, isSource: Bool) {
+        // ◆ Guests of an earlier stream may lack replies in these ranges.
+        guard isSource else { return sessions.insert(.init(), with: stream.request.ranges, at: now) }
+        for group in sessions.groupNumbers { store.pointee.journal?.note(sessionGroup: group) }
+    }
     func follow(_ journal: ChangeJournal?, hiding hidden: KeyRanges) {
         store.pointee.journal = journal
         store.pointee.rangeSizes.hide(hidden)
     }
 
     func apply(_ piece: [UInt8], of stream: RangeStream) throws(TransactionRefusal) {
-        guard KeyValueInflow(store: store, ranges: stream.request.ranges).apply(piece) else { throw .unfitContents }
+        let inflow = KeyValueInflow(
+            store: store, ranges: stream.request.ranges, sessions: stream.isLean ? sessions : nil)
+        guard inflow.apply(piece) else { throw .unfitContents }
         guard store.pointee.usedBytes > store.pointee.limits.memoryBytes else { return }
         let own = bytes(leaving: stream.request.ranges)
         throw .noRoom(
@@ -39,10 +47,11 @@ extension KeyValueContents {
             freeBytes: max(0, store.pointee.limits.memoryBytes - store.pointee.usedBytes + own))
     }
 
-    func exportRest(of ranges: KeyRanges) -> [UInt8] {
+    func exportRest(of stream: RangeStream) -> [UInt8] {
+        let ranges = stream.request.ranges
         let rest = Rest(
             deadlines: KeyValueOutflow.deadlines(in: ranges, of: store.pointee),
-            sessions: sessions.export(ranges, at: now))
+            sessions: stream.isLean ? .init() : sessions.export(ranges, at: now))
         return rest.deadlines.isEmpty && rest.sessions.isEmpty ? [] : Self.rests.encode(rest)
     }
     func accepts(rest: [UInt8]) -> Bool {
@@ -51,11 +60,12 @@ extension KeyValueContents {
     /// The replies stay, so the shard still answers retries itself.
     func removeRest(of ranges: KeyRanges) {}
 
-    func insert(rest bytes: [UInt8], of ranges: KeyRanges, sourceTime: UInt64) {
+    func insert(rest bytes: [UInt8], of stream: RangeStream, sourceTime: UInt64) {
+        let ranges = stream.request.ranges
         let inflow = KeyValueInflow(store: store, ranges: ranges)
         let rest = try? Self.rests.decode(bytes)
         _ = inflow.apply(rest?.deadlines ?? [])
-        sessions.insert(rest?.sessions ?? .init(), with: ranges, at: now)
+        if !stream.isLean { sessions.insert(rest?.sessions ?? .init(), with: ranges, at: now) }
         // ◆ An earlier survey lacks the keys that have come.
         index.reset()
         // ◆ A read at the source may have found them expired.

@@ -157,6 +157,10 @@ struct KeyValueContents: ShardContents {
         // A read may just be executed again.
         if let session, !isRead {
             sessions.keep(reply, to: session, range: ranges.count == 1 ? ranges[0] : nil, at: now)
+            // ◆ The target of a lean stream may have got the session without this reply.
+            if let journal = store.pointee.journal, ranges.contains(where: journal.covers) {
+                journal.note(session: session.session)
+            }
         }
         if audience == .session { lateBytes.ofSessions += reply.count } else { lateBytes.own += reply.count }
         return hasRoom || reply.count <= 1_024 ? reply : Self.longWrite

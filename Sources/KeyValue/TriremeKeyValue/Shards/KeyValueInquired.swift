@@ -4,11 +4,13 @@ import Trireme
 struct KeyValueInquired: InquiredContents {
     let store: UnsafePointer<KeyValueStore>
     let index: KeyValueRangeIndex
+    let sessions: KeyValueSessions
 
     var takesSteps: Bool { store.pointee.version >= KeyValueShard.stepsVersion }
     var hasQueues: Bool { store.pointee.version >= KeyValueShard.queuesVersion }
     var canMove: Bool { takesSteps }
     var canStream: Bool { hasQueues }
+    var hasLeanStreams: Bool { store.pointee.version >= KeyValueShard.leanStreamsVersion }
 
     /// Hidden keys count as room. Most are about to go, and the start of a stream checks again.
     var sizes: ShardSizes? {
@@ -25,6 +27,6 @@ struct KeyValueInquired: InquiredContents {
     func bytes(of ranges: KeyRanges) -> Int { store.pointee.rangeSizes.bytes(of: ranges) }
     func hasSurveyed(_ ranges: KeyRanges) -> Bool { index.isComplete(for: ranges) }
     func piece(of journal: ChangeJournal, from cursor: inout StreamCursor, bytes: Int) -> [UInt8] {
-        KeyValueOutflow.piece(of: journal, in: store, from: &cursor, bytes: bytes)
+        KeyValueOutflow.piece(of: journal, in: store, sessions, from: &cursor, bytes: bytes)
     }
 }

@@ -7,6 +7,8 @@ package struct KeyValueShard: StateMachine, ~Copyable {
     static var stepsVersion: Int { 5 }
     /// Locks have queues and readers, and stop the expiry of their own keys alone. Ranges move in streams, with their sessions.
     package static var queuesVersion: Int { 6 }
+    /// A stream copies sessions before the freeze, and does not repeat a long string for each new deadline.
+    package static var leanStreamsVersion: Int { 7 }
     /// The participant's state, followed by a snapshot of the store.
     private static var snapshotFormat: UInt32 { 4 }
     private static let storedWire: Wire<Participant.Stored> = TransactionCoding.wire()
@@ -36,7 +38,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
         reads = KeyValueWaitingReads(signal?.lateReplies)
     }
 
-    package var newestVersion: Int { Self.queuesVersion }
+    package var newestVersion: Int { Self.leanStreamsVersion }
     package var digest: UInt64 {
         let own =
             queued(sessions: .init()).map(Self.queuedWire.digest) ?? participant.stored.map(Self.storedWire.digest) ?? 0
@@ -87,6 +89,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
     package mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
         if !store.waste.isEmpty { store.waste.release() }
         store.beginChanges(batch)
+        participant.requestCount &+= batch.count
         if index.isActive { index.expire(at: store.now) }
         var (hasSteps, hasSessions) = (false, !sessions.isEmpty)
         withUnsafeTemporaryAllocation(of: KeyValueLookahead.Entry.self, capacity: KeyValueLookahead.capacity) {
@@ -152,7 +155,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
         guard let session = KeyValueSessionCommand(bytes), let command = KeyValueSessionCommand.command(in: bytes)
         else { return false }
         store.removeSomeExpired()
-        sessions.noteUse(session, at: batch.timestamp)
+        if sessions.noteUse(session, at: batch.timestamp) { store.journal?.note(session: session.session) }
         let audience: ReplyAudience = replies.isWanted ? .own : .nobody
         let reply = withContents(at: batch.timestamp, isWanted: false) {
             $0.reply(to: bytes, isLogged: true, isOverdue: false, audience: audience)
@@ -187,6 +190,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
 
     package func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {
         store.begin(queries)
+        participant.requestCount &+= queries.count
         withUnsafeTemporaryAllocation(of: KeyValueLookahead.Entry.self, capacity: KeyValueLookahead.capacity) {
             var commands = queries.commands
             var originals = queries.commands
@@ -200,7 +204,9 @@ package struct KeyValueShard: StateMachine, ~Copyable {
                     }
                 } else if let inquiry = original.withUnsafeBytes(TransactionCoding.inquiry) {
                     withUnsafePointer(to: store) {
-                        replies.write(participant.answer(inquiry, of: KeyValueInquired(store: $0, index: index)))
+                        replies.write(
+                            participant.answer(
+                                inquiry, of: KeyValueInquired(store: $0, index: index, sessions: sessions)))
                     }
                     continue
                 }

@@ -13,6 +13,7 @@ package final class RespClusterHost: Sendable {
         /// Why it cannot, and how to change that.
         case none(String)
     }
+    package typealias Read = @Sendable (_ shard: Int, _ query: [UInt8]) async -> [UInt8]?
     private struct State {
         var configuration: Configuration
         var ranges: [Int: RespOwnRanges] = [:]
@@ -20,6 +21,7 @@ package final class RespClusterHost: Sendable {
         var usage: UsageCounter?
         var catchUp: (@Sendable (Int) async -> Bool)?
         var lateReplies: @Sendable (Int) -> LateReplies = { _ in LateReplies() }
+        var read: Read?
         var gossip: RespGossip?
         /// The nodes that serve here, by shard.
         var nodes: [Int: RespClusterNode] = [:]
@@ -83,7 +85,7 @@ package final class RespClusterHost: Sendable {
         }
     }
 
-    private var configuration: Configuration { state.withLock { $0.configuration } }
+    var configuration: Configuration { state.withLock { $0.configuration } }
     /// A client that has come to this host's second address is sent to the second addresses of the others, since it may reach no other network.
     func network(of localAddress: String) -> Int {
         guard networks.count > 1 else { return 0 }
@@ -101,6 +103,11 @@ package final class RespClusterHost: Sendable {
     package var catchUp: (@Sendable (Int) async -> Bool)? {
         get { state.withLock { $0.catchUp } }
         set { state.withLock { $0.catchUp = newValue } }
+    }
+    /// Asks any replica of a shard. `nil` where this host reaches no other one.
+    package var read: Read? {
+        get { state.withLock { $0.read } }
+        set { state.withLock { $0.read = newValue } }
     }
     /// Of each shard's replica on this host. Set it before the first node is made.
     package var lateReplies: @Sendable (Int) -> LateReplies {
@@ -133,6 +140,16 @@ package final class RespClusterHost: Sendable {
     }
     func note(_ node: RespClusterNode, serves: Bool) { state.withLock { $0.nodes[node.shard] = serves ? node : nil } }
 
+    /// Sends the clients of this host's node to the shard's other nodes, or no longer.
+    package func divert(_ shard: Int, _ isOn: Bool) { ranges(of: shard).divert(isOn) }
+
+    /// A session outlives the shard that has opened it.
+    func shard(with cluster: ClusterID) -> Int? {
+        if let view = prober.views.first(where: { $0.cluster == cluster }) { return view.shard.id }
+        let file = configuration
+        return file.removedShards.first { $0.clusterID(in: file.clusterID) == cluster }?.id
+    }
+
     /// A shard's own state has changed.
     package func note(_ view: RangeView, of shard: Int) {
         hints.learn(view.places.runs)
@@ -160,10 +177,10 @@ package final class RespClusterHost: Sendable {
     }
 
     /// The node of a shard whose replica on this host is not a witness. It does not keep the replica alive.
-    package func node(of shard: Int, replica: ReplicaHost) -> RespClusterNode {
+    package func node(of shard: Int, replica: ReplicaHost, after former: RespServer?) -> RespClusterNode {
         let (board, own) = (replica.board, replica.configuration)
         let version: @Sendable () -> Int = { Int(board.report.versions.machine) }
-        return node(of: shard, storeVersion: version) { [self] in
+        return node(of: shard, storeVersion: version, after: former) { [self] in
             let report = board.report
             var present = configuration
             present.adopt(own.inForce(report), asShard: shard) {
@@ -185,7 +202,7 @@ package final class RespClusterHost: Sendable {
 
     /// - Parameter state: called on the node's event loop for each probe.
     package func node(
-        of shard: Int, storeVersion: @escaping @Sendable () -> Int = { 1 },
+        of shard: Int, storeVersion: @escaping @Sendable () -> Int = { 1 }, after former: RespServer? = nil,
         state: @escaping @Sendable () -> RespNodeState
     ) -> RespClusterNode {
         guard let place = prober.place(ofShard: shard) else {
@@ -195,7 +212,17 @@ package final class RespClusterHost: Sendable {
         return RespClusterNode(
             host: self, place: place, shard: shard, cluster: prober.view(place).cluster, ranges: ranges(of: shard),
             lateReplies: lateReplies(shard),
-            eventLoop: servers.next(), storeVersion: storeVersion, state: state)
+            eventLoop: former?.loops[0].eventLoop ?? servers.next(), storeVersion: storeVersion, state: state)
+    }
+
+    /// A node for the port of a shard that has no replica here.
+    package func redirector(of shard: Int, after former: RespServer? = nil) -> RespClusterNode {
+        let ranges = RespOwnRanges(shard: shard, founding: [])
+        ranges.divert(true)
+        return RespClusterNode(
+            host: self, place: nil, shard: shard, cluster: hints[shard]?.cluster ?? configuration.clusterID,
+            ranges: ranges, lateReplies: LateReplies(), eventLoop: former?.loops[0].eventLoop ?? servers.next(),
+            storeVersion: { 1 }, state: { RespNodeState(isReady: false) })
     }
 
     /// For the ring of replies of each node's client. A ring that was used stays in memory, so many nodes get smaller ones.
@@ -212,8 +239,8 @@ package final class RespClusterHost: Sendable {
 /// One replica of a shard, as Redis Cluster's clients see it.
 package struct RespClusterNode: Sendable {
     let host: RespClusterHost
-    /// The index of the shard's view.
-    let place: Int
+    /// The index of the shard's view; `nil` for a redirector.
+    let place: Int?
     let shard: Int
     /// The shard's.
     let cluster: ClusterID
@@ -227,10 +254,13 @@ package struct RespClusterNode: Sendable {
 
     var id: String { RespNodeAddress.id(cluster: cluster, host: host.id) }
 
+    var isRedirector: Bool { place == nil }
+
     /// Its server listens.
     package func arrive() { host.note(self, serves: true) }
     /// Its server has stopped.
     func leave() {
+        guard let place else { return }
         host.note(self, serves: false)
         host.prober.note(runsHere: false, at: place)
     }

@@ -12,6 +12,8 @@ struct RespClusterText {
         owners.first { $0.id == view.shard.id }?.ranges ?? []
     }
 
+    var hasAllRanges: Bool { views.flatMap(ranges).reduce(0) { $0 + $1.count } == KeyRange.count }
+
     /// CLUSTER SLOTS. A shard keeps a primary even if none of its nodes answers: libraries refuse all keys when a slot is missing.
     func slots(_ reply: inout RespReply) {
         let spans = views.filter { !$0.nodes.isEmpty }.flatMap { view in ranges(view).map { ($0, view) } }

@@ -22,8 +22,16 @@ extension RespConnection {
             }
             loop.usage?.note(range)
         }
-        guard isForeign else { return false }
+        guard isForeign else { return own.isDiverted && answersWithoutReplica(found.verb) }
         let ranges = places.map { KeyRange.of(argument($0)) }
+        // ◆ Only a replica of this shard knows whether it has executed the command.
+        if own.isDiverted, found.verb == .runInSession, let node = loop.configuration.node {
+            noteRefusal()
+            return redirect(
+                ranges[0],
+                to: node.host.hints.wasRemoved(node.shard) ? node.host.hints.owner(ofRange: ranges[0]) : node.shard,
+                at: node)
+        }
         if found.verb == .runInSession, !isInTransaction, let node = loop.configuration.node,
             let catchUp = node.host.catchUp
         {
@@ -34,6 +42,18 @@ extension RespConnection {
         let mayBeSpread = found.verb != .runInSession && (found.verb != .eval || isInTransaction)
         guard redirect(ranges, mayBeSpread: mayBeSpread, watches: found.verb == .watch) else { return false }
         if found.verb == .watch { transaction.isRefused = true }
+        return true
+    }
+
+    private func answersWithoutReplica(_ verb: RespVerb) -> Bool {
+        let isRemoved = !isInTransaction && loop.configuration.node.map { $0.host.hints.wasRemoved($0.shard) } == true
+        switch verb {
+        case .closeSession where isRemoved: reply("+OK\r\n" as StaticString)
+        // A SCAN that has begun ends here. A new one has to learn of the present shards.
+        case .scan where isRemoved && text(1) != "0": reply("*2\r\n$1\r\n0\r\n*0\r\n" as StaticString)
+        case .wait, .flush, .openSession, .closeSession: return refuseWhole(Array(RespError.diverted.utf8))
+        default: return false
+        }
         return true
     }
 
@@ -79,8 +99,13 @@ extension RespConnection {
                 if case .none(let advice) = host.reach, mayBeSpread { advice } else { "send one command for each" }
             return refuse(RespError.crossShard(owners[0], other, advice: advice))
         }
-        let answer = { self.reply(node.redirection(of: range, to: owners[0], from: self.localAddress)) }
-        guard let place = host.prober.place(ofShard: owners[0]),
+        return redirect(range, to: owners[0], at: node)
+    }
+
+    private func redirect(_ range: Int, to owner: Int, at node: RespClusterNode) -> Bool {
+        let host = node.host
+        let answer = { self.reply(node.redirection(of: range, to: owner, from: self.localAddress)) }
+        guard let place = host.prober.place(ofShard: owner),
             !host.prober.view(place).isFresh(since: loop.eventLoop.now - Self.redirectionAge)
         else {
             answer()
@@ -138,6 +163,7 @@ extension RespConnection {
                 hasSeveral || exchange(&first, with: range) ?? range != range, isLeaving || own.isLeaving(range)
             )
         }
+        if first == nil, own.isDiverted, loop.encoder.operation.readsAllKeys { return readElsewhere() }
         guard
             !foreign.isEmpty
                 || isLeaving
@@ -147,9 +173,11 @@ extension RespConnection {
         else { return nil }
         guard case .transactions(let transact) = host.reach else {
             // ◆ A MULTI may have been queued while the host had transactions. The state machine refuses only ranges that it has seen move.
-            guard let range = foreign.first(where: { !own.hasSeenMove(of: $0) }), let node = loop.configuration.node
+            guard let range = foreign.first(where: { !own.hasSeenMove(of: $0) }),
+                let node = loop.configuration.node
             else { return nil }
             noteRefusal()
+            if own.isDiverted { return refuse(RespError.diverted) }
             return refuse(
                 RespError.crossShard(node.shard, host.hints.owner(ofRange: range), advice: "send one command for each"))
         }
@@ -178,6 +206,21 @@ extension RespConnection {
         return finishSubmitting(nil, .log, isRead: false)
     }
 
+    /// A library sends all pages of a SCAN to one node, and cannot follow MOVED there. Returns as ``submit()`` does.
+    private func readElsewhere() -> Bool {
+        guard let node = loop.configuration.node, let read = node.host.read else { return refuse(RespError.diverted) }
+        waiting.hasCommandsBefore = outstanding > 0
+        guard !waiting.hasCommandsBefore else { return false }
+        isPaused = true
+        Task { [loop, index, query = Array(loop.encoder.command)] in
+            let reply = await read(node.shard, query) ?? Array(RespError.diverted.utf8)
+            node.host.post(to: loop.eventLoop) {
+                loop.endSpread(ofConnection: index, .success(reply), RespLargeInput.Share())
+            }
+        }
+        return finishSubmitting(nil, .log, isRead: false)
+    }
+
     /// Later commands of this connection wait until `answer` has replied.
     private func refresh(_ places: Range<Int>, _ prober: RespProber, then answer: @escaping () -> Void) {
         let refreshed = loop.eventLoop.makePromise(of: Void.self)
@@ -193,7 +236,7 @@ extension RespConnection {
 
     /// The shard that has opened a session; `nil` for one of another cluster.
     func shard(of session: SessionID) -> Int? {
-        loop.configuration.node?.host.prober.views.first { $0.cluster == session.cluster }?.shard.id
+        loop.configuration.node?.host.shard(with: session.cluster)
     }
 
     // MARK: CLUSTER
@@ -234,16 +277,20 @@ extension RespConnection {
         return submit()
     }
 
-    private func describeCluster(_ node: RespClusterNode, _ fill: @escaping (RespClusterText, inout RespReply) -> Void)
-    {
+    private func describeCluster(
+        _ node: RespClusterNode, until end: NIODeadline? = nil,
+        _ fill: @escaping (RespClusterText, inout RespReply) -> Void
+    ) {
+        let end = end ?? loop.eventLoop.now + .seconds(2)
         let answer = {
-            self.reply {
-                fill(
-                    RespClusterText(
-                        views: node.host.prober.views.filter { !$0.isRemoved }, owners: node.host.hints.presentShards,
-                        own: node, network: node.host.network(of: self.localAddress)),
-                    &$0)
+            let text = RespClusterText(
+                views: node.host.prober.views.filter { !$0.isRemoved }, owners: node.host.hints.presentShards,
+                own: node, network: node.host.network(of: self.localAddress))
+            // The news of a move may come just before that of its shard, and libraries raise at a gap.
+            guard text.hasAllRanges || self.isGathering || self.loop.eventLoop.now >= end else {
+                return self.describeCluster(node, until: end, fill)
             }
+            self.reply { fill(text, &$0) }
         }
         // A transaction takes its reply when the command is queued.
         if isGathering { answer() } else { refresh(node.host.prober.views.indices, node.host.prober, then: answer) }
@@ -254,12 +301,16 @@ extension RespClusterNode {
     fileprivate func redirection(of range: Int, to owner: Int, from localAddress: String) -> String {
         // A shard may still name one that has passed the range on, and was removed.
         let owner = host.hints.wasRemoved(owner) ? host.hints.owner(ofRange: range) : owner
-        guard owner != shard else { return RespError.behind }
+        guard owner != shard || ranges.isDiverted else { return RespError.behind }
         guard let place = host.prober.place(ofShard: owner) else {
             return
                 "-CLUSTERDOWN the key has moved to shard \(owner), which this host does not know yet: try again\r\n"
         }
-        return RespError.moved(range, to: host.prober.view(place), network: host.network(of: localAddress))
+        let view = host.prober.view(place)
+        guard let node = (owner == shard ? view.primaryElsewhere ?? view.primary : view.primary)?.address else {
+            return "-CLUSTERDOWN no member of shard \(owner) has a respPort: give them one, and restart them\r\n"
+        }
+        return "-MOVED \(range) \(node.name(in: host.network(of: localAddress))):\(node.port)\r\n"
     }
 }
 
@@ -292,13 +343,9 @@ extension RespError {
     static let fixedCluster: String =
         "-ERR only CLUSTER SLOTS, SHARDS, NODES, INFO, KEYSLOT, COUNTKEYSINSLOT, GETKEYSINSLOT, MYID and MYSHARDID are served: 'trireme shard' changes the shards and moves their ranges, and 'trireme host' changes the hosts\r\n"
 
-    fileprivate static func moved(_ range: Int, to view: RespShardView, network: Int) -> String {
-        guard let node = view.primary?.address else {
-            return
-                "-CLUSTERDOWN no member of shard \(view.shard.id) has a respPort: give them one, and restart them\r\n"
-        }
-        return "-MOVED \(range) \(node.name(in: network)):\(node.port)\r\n"
-    }
+    /// A library then asks for the map, and tries again.
+    fileprivate static let diverted: String =
+        "-CLUSTERDOWN no replica serves this port now, and the command was not executed: ask a node that CLUSTER SLOTS names\r\n"
     fileprivate static func crossShard(_ first: Int, _ second: Int, advice: String) -> String {
         "-CROSSSLOT Keys in request don't hash to the same slot: shards \(first) and \(second) own them; give them one {tag}, or \(advice)\r\n"
     }

@@ -57,6 +57,7 @@ extension RespClusterNode {
     var probeAnswer: String {
         var state = state()
         state.runs = ranges.arrived
+        if ranges.isDiverted { state.isReady = false }
         return state.line
     }
 }

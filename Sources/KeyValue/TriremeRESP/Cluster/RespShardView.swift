@@ -48,6 +48,7 @@ struct RespShardView: Sendable {
 
     /// The first node of the best health.
     var primary: Node? { nodes.min { $0.health.rank < $1.health.rank } }
+    var primaryElsewhere: Node? { nodes.filter { $0.address.host != ownHost }.min { $0.health.rank < $1.health.rank } }
 
     // MARK: Members
 

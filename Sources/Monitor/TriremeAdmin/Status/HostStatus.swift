@@ -25,7 +25,10 @@ package struct HostStatus: Decodable, Sendable {
 
     /// The shards of this host.
     package var own: [ShardStatus] { shards.filter { $0.state != .elsewhere } }
-    package var isReady: Bool { (!own.isEmpty || directory != nil) && own.allSatisfy { $0.state == .ready } }
+    package var isReady: Bool {
+        let needed = own.filter { !$0.isEmptyAndCutOff }
+        return (own.isEmpty ? directory != nil : !needed.isEmpty) && needed.allSatisfy { $0.state == .ready }
+    }
 
     package var lines: [String] {
         let warnings = shards.flatMap { shard in shard.warnings.map { "shard \(shard.shard): \($0)" } }
@@ -108,6 +111,11 @@ package struct ShardStatus: Decodable, Sendable {
 
     package static func ended(_ shard: Int, ranges: String, because failure: String) -> ShardStatus {
         ShardStatus(shard: shard, ranges: ranges, state: .ended, summary: "does not run: \(failure)")
+    }
+
+    /// No client needs such a shard, and this host cannot mend it.
+    fileprivate var isEmptyAndCutOff: Bool {
+        ranges == "none" && state == .notReady && 2 * (membersHeard ?? 1) <= members ?? 0
     }
 
     package var line: String {

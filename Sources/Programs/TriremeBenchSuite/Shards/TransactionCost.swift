@@ -52,7 +52,7 @@ package struct TransactionCost: Sendable {
                 ShardFigure("a dead coordinator's locks, s", locks, .atMost(2)),
                 ShardFigure("executing a command without transactions, ns", costs.map(\.plain)),
                 ShardFigure("the same with them, no key locked, ns", costs.map(\.free)),
-                ShardFigure("the same while another key is locked, ns", costs.map(\.busy)),
+                ShardFigure("the same while another key is locked, ns", costs.map(\.busy), .atMost(30)),
             ]
         }
     }

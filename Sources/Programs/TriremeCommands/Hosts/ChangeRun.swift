@@ -17,7 +17,9 @@ struct ChangeRun {
     private let change: ClusterChange
 
     /// Says what the change does, and begins it unless this is a dry run.
-    init(_ change: ClusterChange, at link: any ReplicaLink, isDryRun: Bool) throws {
+    init(_ change: ClusterChange, at host: @autoclosure () throws -> any ReplicaLink, isDryRun: Bool) throws {
+        Interruption.hold()
+        let link = try host()
         let lines = try link.askAboutDirectory("\(isDryRun ? "plan" : "begin")-change \(change.words)")
         guard lines.count > 2, let id = Int(lines[0]) else {
             throw CLIError("the host's answer is not understood: use the program that the host runs")
@@ -30,8 +32,10 @@ struct ChangeRun {
     func wait() throws {
         var progress = ByteProgress()
         while true {
+            try Self.checkIsNotInterrupted()
             let line: String
             do { line = try link.ask("change-progress \(id) \(change.words)") } catch {
+                try Self.checkIsNotInterrupted()
                 guard (try? link.ask("shards")) == nil else { throw error }
                 throw CLIError(
                     "the host has stopped answering, and the cluster goes on with the change: repeat the command at any host to follow it"
@@ -43,6 +47,13 @@ struct ChangeRun {
         }
     }
 
+    private static func checkIsNotInterrupted() throws {
+        guard Interruption.isPending else { return }
+        throw CLIError(
+            "it was interrupted, and the cluster goes on with the change: trireme change list shows it, and trireme change cancel stops it"
+        )
+    }
+
     /// Refuses what would not be one word of a request.
     static func check(_ value: String?, option: String, needed: String) throws {
         guard let value, value.isEmpty || value == "-" || value.contains(where: \.isWhitespace) else { return }
@@ -51,11 +62,19 @@ struct ChangeRun {
 }
 
 extension ReplicaLink {
+    /// Of a host. `nil` where its release lacks the request.
+    func askIfKnown(_ request: String) throws -> String? {
+        do { return try ask(request) } catch {
+            guard MissingShard.isCause(of: error) else { throw error }
+            return nil
+        }
+    }
+
     /// Of a host. Returns the lines of its answer.
     func askAboutDirectory(_ request: String) throws -> [String] {
-        do { return try ask(request).split(separator: "\t").map(String.init) } catch {
-            guard MissingShard.isCause(of: error) else { throw error }
+        guard let answer = try askIfKnown(request) else {
             throw CLIError("the host runs a release without a directory of hosts and shards: upgrade all hosts first")
         }
+        return answer.split(separator: "\t").map(String.init)
     }
 }

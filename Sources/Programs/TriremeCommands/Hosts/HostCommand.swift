@@ -99,9 +99,9 @@ struct HostLeaving: ParsableArguments {
     func run(_ change: ClusterChange, _ verb: String, done: String) throws {
         do {
             let run = try ChangeRun(cancel ? .keepHost(id) : change, at: host.link(), isDryRun: dryRun)
-            guard !dryRun, !cancel else { return }
+            guard !dryRun else { return }
             try run.wait()
-            Terminal.say("Host \(id) \(done).")
+            if !cancel { Terminal.say("Host \(id) \(done).") }
         } catch { throw fail("host \(verb)", error) }
     }
 }

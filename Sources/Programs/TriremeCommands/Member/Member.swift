@@ -73,6 +73,10 @@ struct MemberFile: ParsableCommand {
             throw CLIError(
                 "\(path) has no shards, or is of another cluster: name this cluster's file, or leave --config out")
         }
+        if inForce.removedShards.count > file.removedShards.count {
+            // Only a directory removes shards, and it knows all that remain.
+            (file.members, file.shards, file.removedShards) = (inForce.members, inForce.shards, inForce.removedShards)
+        }
         for shard in inForce.shards {
             guard replica.shard.id.map({ $0 == shard.id }) ?? (shard.epoch > file.shard(shard.id)?.epoch ?? .max) else {
                 continue

@@ -10,10 +10,19 @@ enum Interruption {
 
     /// From now on a signal ends the process again, even while this thread blocks.
     static func release() {
+        var signals = set
+        pthread_sigmask(SIG_UNBLOCK, &signals, nil)
+    }
+    /// Drops the signals so far, so that the command can ask its host to clean up.
+    static func clear() {
+        var (signals, now) = (set, timespec())
+        while sigtimedwait(&signals, nil, &now) > 0 {}
+    }
+    private static var set: sigset_t {
         var signals = sigset_t()
         sigemptyset(&signals)
         for signal in endings { sigaddset(&signals, signal) }
-        pthread_sigmask(SIG_UNBLOCK, &signals, nil)
+        return signals
     }
 
     /// The signal stays for a `SignalWatch`.

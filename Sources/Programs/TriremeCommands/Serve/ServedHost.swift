@@ -49,7 +49,7 @@ final class ServedHost: HostRunner {
         ) {
             listening.warning("\($0)")
         }
-        sharding = try ServedLinks(base, user: user, logger: listening)
+        sharding = try ServedLinks(base, user: user, access: access, logger: listening)
         site = HostSite(
             present, host: member.id, log: log, wording: .command,
             gate: AdminGate(access) { listening.warning("\($0)") },
@@ -90,6 +90,7 @@ final class ServedHost: HostRunner {
     /// Starts the shards of the plan, and from then on follows the directory.
     func start(_ plan: HostPlan, joins: Bool, founding: Int?) throws {
         let base = sharding.base
+        sharding.ports.review()
         for part in plan.parts {
             let asked: ShardSupervisor.Intent = part.shard == founding ? .found : .start(format: format, joins: joins)
             try launch(part, of: base.configuration, base.intent(for: part.shard) ?? asked)
@@ -120,7 +121,9 @@ final class ServedHost: HostRunner {
             ServedReplica(
                 configuration: part.configuration, id: part.member, directory: part.directory, source: source,
                 mode: mode, placement: part.placement, access: access, logger: logger, site: page,
-                shard: ServedReplica.Shard(incarnation: incarnation, redis: sharding.redis, signals: sharding.signals) {
+                shard: ServedReplica.Shard(
+                    incarnation: incarnation, redis: sharding.redis, ports: sharding.ports, signals: sharding.signals
+                ) {
                     [site] in
                     site.shards.configurationInForce
                 })

@@ -12,6 +12,7 @@ final class ServedLinks: Sendable {
     let base: HostBase
     let steward: Steward
     let redis: RespClusterHost
+    let ports: RespHostPorts
     let links: HostLinks
     private let coordinator: Coordinator
     private let hasUser: Bool
@@ -19,7 +20,7 @@ final class ServedLinks: Sendable {
     /// Why this host takes no transactions.
     private let obstacle: Mutex<String?> = Mutex(nil)
 
-    init(_ base: HostBase, user: ShardHost.User?, logger: Logger) throws(TriremeError) {
+    init(_ base: HostBase, user: ShardHost.User?, access: any RespAccess, logger: Logger) throws(TriremeError) {
         let (file, network) = (base.configuration, base.network)
         let isInUse: @Sendable () -> Bool = { network.version > 0 }
         let gossip = RespGossip(isInUse: isInUse) { host, probe, timeout, settle in
@@ -28,6 +29,12 @@ final class ServedLinks: Sendable {
         }
         let redis = try RespClusterHost(file, host: base.id, gossip: gossip)
         network.answer(.redis) { [weak redis] in redis?.answer(probe: $0, reply: $1) }
+        let ports = RespHostPorts(redis, access: access, logger: logger)
+        self.ports = ports
+        base.steering.attach(
+            .init(
+                divert: { [weak redis] in redis?.divert($0, $1) },
+                isBusy: { [weak ports] in await ports?.isBusy($0) == true }))
         links = try HostLinks(base, user: user)
         coordinator = Coordinator(links.router, .init())
         steward = Steward(base, links, moves: file.partitions == 1 ? coordinator : nil, logger: logger)
@@ -36,6 +43,9 @@ final class ServedLinks: Sendable {
         redis.usage = links.usage
         redis.lateReplies = { [signals] in signals[$0].lateReplies }
         if file.partitions == 1 {
+            redis.read = { [router = links.router] shard, query in
+                try? await router.link(to: shard).read(query, .linearizable, timeout: Self.transactionTimeout).reply
+            }
             redis.catchUp = { [supervisor] shard in
                 (try? await supervisor.replica(of: shard)?.read(
                     TransactionCoding.Encoder().encode(.probe), timeout: Self.transactionTimeout)) != nil
@@ -86,6 +96,7 @@ final class ServedLinks: Sendable {
 
     func adopt(_ file: Configuration) throws(TriremeError) {
         try redis.adopt(file)
+        ports.review()
         reviewReach(file)
     }
 
@@ -95,6 +106,7 @@ final class ServedLinks: Sendable {
     }
 
     func stop() {
+        ports.stop()
         base.stop()
         supervisor.retire()
         supervisor.listeners?.stop()

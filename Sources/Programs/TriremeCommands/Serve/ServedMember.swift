@@ -1,6 +1,6 @@
+// Which member `trireme serve` runs, and with which cluster file: one that is named, fetched from a member, or kept in the data directory.
 import Glibc
 import Trireme
-// Which member `trireme serve` runs, and with which cluster file: one that is named, fetched from a member, or kept in the data directory.
 import TriremePlacement
 import TriremeRuntime
 import TriremeShards
@@ -162,9 +162,9 @@ struct ServedMember: Sendable {
         configuration.skipsLostCommands = skipsLost
         configuration.alwaysRefusesOnDivergence = true
         // Whoever holds the level back wants a way back, and programs below level 7 lack version 3 of the key-value store.
-        // Those below level 9 lack version 4, and those below level 14 lack version 6.
-        if let level = configuration.level, level < 14 {
-            configuration.offeredVersion = level < 7 ? 2 : level < 9 ? 3 : 5
+        // Those below level 9 lack version 4, those below level 14 version 6, and those below level 18 version 7.
+        if let level = configuration.level, level < 18 {
+            configuration.offeredVersion = level < 7 ? 2 : level < 9 ? 3 : level < 14 ? 5 : 6
         }
     }
 

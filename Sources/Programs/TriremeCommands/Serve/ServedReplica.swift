@@ -19,14 +19,21 @@ protocol ReplicaSupervisor {
     /// - Parameter address: where RESP clients can connect from now on; `nil` for a witness.
     func serves(at address: String?)
     func goesOn() -> Bool
+    /// Whether the directory has taken the replica off a host that goes on.
+    var isDismissed: Bool { get }
     /// Called before anything is stopped, which may take long on a disk that fails.
     func ends(failure: String?)
+}
+
+extension ReplicaSupervisor {
+    var isDismissed: Bool { false }
 }
 
 struct ServedReplica: Sendable {
     struct Shard: Sendable {
         let incarnation: ShardSupervisor.Incarnation
         let redis: RespClusterHost
+        let ports: RespHostPorts
         let signals: ShardSignals
         /// The whole cluster file, with the members in force.
         let fileInForce: @Sendable () -> Configuration
@@ -78,7 +85,10 @@ struct ServedReplica: Sendable {
         if addresses.isEmpty { addresses = [IPv4.description(host.board.report.members[id].address)] }
         // A host has one respPort, also where it is a witness of some shards.
         let port = shard != nil && host.isWitness ? nil : configuration.member(id)?.respPort
-        let server = try port.map { try listen(at: addresses, $0, for: host, figures) }
+        let server = try port.map { port in
+            let start = { try listen(at: addresses, port, after: $0, for: host, figures) }
+            return try shard.map { try $0.ports.open(Int(port), forShard: $0.id, start: start) } ?? start(nil)
+        }
         server?.onEachThread { [placement = host.placement] in placement.confineFrontEnd() }
         defer { if let server { blocking { await server.stop() } } }
         // The site gets the replica after its port is open, so a replica that waits for its port is not ready.
@@ -96,14 +106,21 @@ struct ServedReplica: Sendable {
             control.serve(milliseconds: 100)
             guard let failure = host.failure else { continue }
             supervisor.ends(failure: failure)
+            if let shard {
+                shard.ports.noteEnd(ofShard: shard.id, hasLeft: host.wasRemoved)
+                if host.wasRemoved { blocking { await server?.retire(idleMilliseconds: 250, milliseconds: 6_000) } }
+            }
             control.finish(serves: true)
             throw TriremeError(.stopped, failure)
         }
         supervisor.ends(failure: nil)
+        if let shard { shard.ports.noteEnd(ofShard: shard.id, hasLeft: supervisor.isDismissed) }
+        // A transaction may wait 5 s for its locks.
+        let patience = supervisor.isDismissed ? 6_000 : 2_000
         blocking { () async -> Void in
             await host.letGo(milliseconds: 1_000)
             // On a busy machine a client may stall for a while between an answer and its next command.
-            await server?.retire(idleMilliseconds: 250, milliseconds: 2_000)
+            await server?.retire(idleMilliseconds: 250, milliseconds: patience)
         }
     }
 
@@ -112,13 +129,14 @@ struct ServedReplica: Sendable {
     }
 
     private func listen(
-        at addresses: [String], _ port: UInt16, for host: ReplicaHost, _ figures: [KeyValueFigures]
+        at addresses: [String], _ port: UInt16, after former: RespServer?, for host: ReplicaHost,
+        _ figures: [KeyValueFigures]
     ) throws -> RespServer {
         let clients = host.clients
         var settings = RespConfiguration()
         (settings.access, settings.figures) = (access, figures)
         (settings.cluster, settings.sessions) = (host.cluster, configuration.sessions)
-        settings.node = shard.map { $0.redis.node(of: $0.id, replica: host) }
+        settings.node = shard.map { $0.redis.node(of: $0.id, replica: host, after: former) }
         settings.unreadBytesOfAllMaximum = max(128, configuration.replyBudgetMebibytes / 2) << 20
         settings.agreedTime = { host.agreedTime }
         let information =
@@ -135,7 +153,7 @@ struct ServedReplica: Sendable {
             do {
                 let server = try await RespServer(
                     host: addresses[0], otherHosts: Array(addresses.dropFirst()), port: Int(port), provider: provider,
-                    configuration: settings, logger: logger)
+                    configuration: settings, logger: logger, after: former)
                 settings.node?.arrive()
                 return server
             } catch {

@@ -48,6 +48,7 @@ struct ServedShard: ReplicaSupervisor, Sendable {
         incarnation.noteServing()
     }
     func goesOn() -> Bool { host.runs(id) }
+    var isDismissed: Bool { !host.runs(id) && !host.isEnding }
 
     func ends(failure: String?) { ends(failure: failure, cause: nil) }
 

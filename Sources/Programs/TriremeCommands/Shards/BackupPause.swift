@@ -6,12 +6,14 @@ import TriremeTerminal
 final class BackupPause: @unchecked Sendable {
     /// Only `queue` uses it after the start.
     private let host: any ReplicaLink
-    private let id: UInt64 = .random(in: 0 ... .max)
+    /// The pause's number, and the shards that it leaves out.
+    private let id: String
     private let queue: DispatchQueue = DispatchQueue(label: "trireme-pause")
     private var isHeld: Bool = false
 
     /// - Parameter host: a link that nobody else uses.
-    init(_ host: any ReplicaLink) throws {
+    init(_ host: any ReplicaLink, skipping skipped: [Int]) throws {
+        id = "\(UInt64.random(in: 0 ... .max))" + skipped.map { " \($0)" }.joined()
         self.host = host
         let answer: String
         do { answer = try host.ask("pause \(id)") } catch {

@@ -20,7 +20,7 @@ struct SetBackup {
             throw CLIError("a backup of all shards is a directory: name a new one, or one shard with --shard")
         }
         let target = String(name.dropLast(name.reversed().prefix { $0 == "/" }.count))
-        let file = try ClusterFile.parse(try host.ask("file").utf8)
+        let (file, skipped) = try shardsToCopy()
         let sources = try ShardSources(file, asked: host, credentials)
         // From here on a signal lets this process remove what it has written.
         Interruption.hold()
@@ -30,8 +30,8 @@ struct SetBackup {
         }
         do {
             let set =
-                try copy(file, from: sources, to: partial, pausesBriefly: true)
-                ?? copyAgain(file, from: sources, to: partial)
+                try copy(file, skipped, from: sources, to: partial, pausesBriefly: true)
+                ?? copyAgain(file, skipped, from: sources, to: partial)
             // ◆ This host may lack a shard, or be wrong in thinking that no other one runs transactions.
             let proof = try SetProof(set, in: partial, key: key)
             guard proof.lastOwner < file.nextShardID else {
@@ -50,19 +50,40 @@ struct SetBackup {
             rmdir(partial)
             throw CLIError("\(error); no backup was written")
         }
-        Terminal.say("\(target) has all \(file.shards.count) shards")
+        Terminal.say(
+            "\(target) has all \(file.shards.count) shards\(skipped.isEmpty ? "" : " that answer, with all keys")")
+    }
+
+    /// The set lists a shard as removed if it does not answer and owns no range. The proof finds out if it has one after all ◆.
+    private func shardsToCopy() throws -> (file: Configuration, skipped: [Int]) {
+        let answer = copier.allowsStale ? nil : try? host.ask("dispensable")
+        var file = try ClusterFile.parse(try host.ask("file").utf8)
+        let skipped = (answer ?? "").split(separator: "\t").compactMap { RemovedShard(String($0)) }.filter {
+            file.shard($0.id) != nil
+        }
+        for shard in skipped {
+            Terminal.complain(
+                "shard \(shard.id) does not answer and owns no range, so the backup has neither that shard nor its events"
+            )
+            file.shards.removeAll { $0.id == shard.id }
+            file.removedShards.append(shard)
+        }
+        return (file, skipped.map(\.id))
     }
 
     /// - Parameter pausesBriefly: transactions go on once all snapshots have begun. Otherwise they wait until all are copied.
     /// - Returns: `nil` where a copy may be of a time after that short pause ◆.
-    private func copy(_ file: Configuration, from sources: ShardSources, to directory: String, pausesBriefly: Bool)
+    private func copy(
+        _ file: Configuration, _ skipped: [Int], from sources: ShardSources, to directory: String, pausesBriefly: Bool
+    )
         throws -> BackupSet?
     {
         let pause =
             copier.allowsStale
             ? nil
             : try BackupPause(
-                address.map { try credentials.link(to: RemoteAddress($0), like: host as? RemoteReplica) } ?? host)
+                address.map { try credentials.link(to: RemoteAddress($0), like: host as? RemoteReplica) } ?? host,
+                skipping: skipped)
         defer { try? pause?.end() }
         let (copier, key) = (copier, key)
         @Sendable func place(of shard: Int) throws -> BackupPlace {
@@ -99,13 +120,14 @@ struct SetBackup {
         }
     }
 
-    private func copyAgain(_ file: Configuration, from sources: ShardSources, to directory: String) throws -> BackupSet
+    private func copyAgain(_ file: Configuration, _ skipped: [Int], from sources: ShardSources, to directory: String)
+        throws -> BackupSet
     {
         Terminal.complain(
             "a snapshot was replaced or lost before it was copied: beginning again, and transactions wait until all are copied"
         )
         Self.empty(directory)
-        guard let set = try copy(file, from: sources, to: directory, pausesBriefly: false) else {
+        guard let set = try copy(file, skipped, from: sources, to: directory, pausesBriefly: false) else {
             throw SnapshotCopier.Interrupted()
         }
         return set

@@ -12,7 +12,8 @@ struct ShardAdd: ParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "The hosts that keep the new shard, such as 0,1,2 (default: those with the fewest).", valueName: "ids"))
+            "The hosts that keep the new shard, such as 0,1,2 (default: those with the fewest, spread over the sites).",
+            valueName: "ids"))
     var hosts: String?
     @Option(
         help: ArgumentHelp("Its number. Name it to add several shards in a row to the same hosts.", valueName: "shard"))
@@ -83,20 +84,32 @@ struct ShardRemove: ParsableCommand {
         commandName: "remove", abstract: "Move a shard's ranges to the others, and delete it.",
         discussion: ChangeRun.discussion)
 
-    @Argument(help: ArgumentHelp("The shard's number.", valueName: "shard"))
-    var id: Int
+    @Argument(
+        help: ArgumentHelp("The shard's number. With --accept-loss, those of all lost shards.", valueName: "shard"))
+    var ids: [Int]
     @OptionGroup var host: RunningHost
     @Flag(help: "Say what would happen, and change nothing.")
     var dryRun = false
     @Flag(help: "Stop a removal that has not finished. The ranges that have moved stay where they are.")
     var cancel = false
+    @Flag(help: "Give up a shard that has lost its quorum for good, with all its keys. See first what --dry-run says.")
+    var acceptLoss: Bool = false
+
+    func validate() throws {
+        if acceptLoss, cancel {
+            throw ValidationError("giving a shard up cannot be cancelled: leave out --cancel or --accept-loss")
+        }
+        if !acceptLoss, ids.count != 1 { throw ValidationError("\(ids.count) shards are named: remove one at a time") }
+    }
 
     func run() throws {
         do {
-            let run = try ChangeRun(cancel ? .keepShard(id) : .removeShard(id), at: host.link(), isDryRun: dryRun)
+            let change: ClusterChange =
+                acceptLoss ? .giveUpShards(ids) : cancel ? .keepShard(ids[0]) : .removeShard(ids[0])
+            let run = try ChangeRun(change, at: host.link(), isDryRun: dryRun)
             guard !dryRun else { return }
             try run.wait()
-            if !cancel { Terminal.say("Shard \(id) was removed.") }
+            for id in ids where !cancel { Terminal.say("Shard \(id) was removed.") }
         } catch { throw fail("shard remove", error) }
     }
 }

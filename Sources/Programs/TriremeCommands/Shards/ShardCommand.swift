@@ -54,16 +54,18 @@ extension ReplicaLink {
             "a shard has forgotten a move of \(disputed.brief), so their keys are in two shards or in none: restore a backup of all shards that trireme backup has made in one run, or keep one shard's keys with trireme shard move --accept-loss"
         )
     }
-    /// Of a host: the cluster file, and the ranges as all shards tell them now.
-    func presentMap() throws -> (file: Configuration, map: ShardMap) {
+    /// Of a host: the cluster file, and the ranges as the shards tell them now, and the shards that do not answer.
+    func presentMap() throws -> (file: Configuration, map: ShardMap, silent: [Int]) {
         let before = try ClusterFile.parse(try ask("file").utf8).shards.map(\.id)
-        let owned = try ask("ranges").split(separator: " ").map { try KeyRanges(words: $0) }
+        let owned = try (askIfKnown("reachable-ranges") ?? "none " + ask("ranges")).split(separator: " ").map {
+            try KeyRanges(words: $0)
+        }
         let file = try ClusterFile.parse(try ask("file").utf8)
         guard file.shards.map(\.id) == before else { return try presentMap() }
-        let entries = zip(try file.shardMap.shards, owned).map {
+        let entries = zip(try file.shardMap.shards, owned.dropFirst()).map {
             ShardMap.Entry(id: $0.id, cluster: $0.cluster, ranges: $1.spans, addresses: [])
         }
-        return (file, try ShardMap(cluster: file.clusterID, shards: entries))
+        return (file, try ShardMap(cluster: file.clusterID, shards: entries), owned.first?.all ?? [])
     }
 }
 
@@ -76,7 +78,7 @@ struct ShardList: ParsableCommand {
     func run() throws {
         do {
             let link = try host.link()
-            let (file, map) = try link.presentMap()
+            let (file, map, silent) = try link.presentMap()
             for (shard, entry) in zip(file.shards, map.shards) {
                 let (ranges, site) = (
                     KeyRanges(spans: entry.ranges), file.site(ofShard: shard.id).map { " in \($0.printable)" } ?? ""
@@ -85,10 +87,19 @@ struct ShardList: ParsableCommand {
                 Terminal.say(
                     "shard \(shard.id)\(site), on \(Configuration.list("host", shard.members.map(\.host))), has \(owned)"
                 )
+                guard !silent.contains(shard.id) else {
+                    Terminal.say("    it does not answer, so this is what the others know of it")
+                    continue
+                }
                 // A host of an earlier release cannot tell.
                 if !ranges.isEmpty, let sizes = try? link.ask("sizes \(shard.id)") { show(sizes) }
             }
             try link.refuseDisputed(among: KeyRanges(spans: [0...KeyRange.count - 1]))
+            if let shard = silent.first(where: { map[$0]?.ranges.isEmpty == false }) {
+                throw CLIError(
+                    "shard \(shard) has ranges and does not answer: bring its quorum back, or see trireme shard remove \(shard) --accept-loss --dry-run"
+                )
+            }
         } catch { throw fail("shard list", error) }
     }
 
@@ -96,19 +107,13 @@ struct ShardList: ParsableCommand {
         let numbers = answer.split(separator: " ").compactMap { Int($0) }
         guard numbers.count % 3 == 2 else { return }
         func size(at place: Int) -> String {
-            "\(Format.grouped(UInt64(clamping: numbers[place]))) key\(numbers[place] == 1 ? "" : "s") in \(shortSize(numbers[place + 1]))"
+            "\(Format.grouped(UInt64(clamping: numbers[place]))) key\(numbers[place] == 1 ? "" : "s") in \(Format.size(numbers[place + 1]))"
         }
         let largest = stride(from: 2, to: numbers.count, by: 3).map { "\(numbers[$0]) (\(size(at: $0 + 1)))" }
         Terminal.say(
             "    size: \(size(at: 0))" + (largest.isEmpty ? "" : "; largest ranges: \(largest.joined(separator: ", "))")
         )
     }
-}
-
-/// Such as "1.5 MiB".
-func shortSize(_ bytes: Int) -> String {
-    let (shift, unit) = bytes >= 1 << 20 ? (20, "MiB") : (10, "KiB")
-    return "\(Format.grouped(UInt64(clamping: bytes >> shift))).\(((bytes & (1 << shift - 1)) * 10) >> shift) \(unit)"
 }
 
 /// Such as "0,1,2".

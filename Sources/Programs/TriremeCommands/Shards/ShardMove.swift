@@ -25,7 +25,7 @@ struct ShardMove: ParsableCommand {
         do {
             let wanted = try KeyRanges(words: ranges)
             if acceptLoss, try settle(wanted), moves.dryRun { return }
-            try moves.run(nothing: "shard \(to) has these ranges already") { map in
+            try moves.run(nothing: "shard \(to) has these ranges already", claiming: (wanted, to)) { map in
                 guard map[to] != nil else { throw map.unknown(to) }
                 return map.moves(of: wanted, to: to)
             }
@@ -69,8 +69,9 @@ struct ShardBalance: ParsableCommand {
 
 struct MoveRun: ParsableArguments {
     static let discussion: String = """
-        The keys are copied while they take writes. At the end, commands for them wait for a moment. After Ctrl-C or an error, each range is whole in \
-        one shard, and the same command goes on with the rest. If the host dies, another one finishes the move that was in flight.
+        The keys are copied while they take writes. At the end, commands for them wait for a moment. Ctrl-C stops the move. Each range is then whole in \
+        one shard, and the same command goes on with the rest. If this command or the host dies, the cluster finishes the move that was in flight. \
+        trireme change cancel stops that, and so does a later move of the same ranges.
         """
     /// So many pairs of numbers fit into one request.
     static let spansInRequest: Int = 64
@@ -80,17 +81,41 @@ struct MoveRun: ParsableArguments {
     @Flag(help: "Say what would move, and move nothing.")
     var dryRun = false
 
+    @Option(
+        help: ArgumentHelp(
+            "auto is fast only while the shards have no clients, full is always fast, and a number gives MiB/s.",
+            valueName: "pace"))
+    var pace: String = "auto"
+
+    func validate() throws {
+        guard MovePace(word: pace) == nil else { return }
+        throw ValidationError(
+            "--pace is \"\(String(pace.prefix(40)).printable)\"; auto, full or a whole number of MiB/s from 1 on is needed, such as 20"
+        )
+    }
+
     private struct Tally {
         var ranges: Int = 0, bytes: Int = 0, freezeMicroseconds: Int = 0
         var stuck: [ClosedRange<Int>] = []
-        var mebibytes: String { shortSize(bytes) }
+        var mebibytes: String { Format.size(bytes) }
     }
 
-    func run(nothing: String, plan: (ShardMap) throws -> [PlannedMove]) throws {
+    /// - Parameter claimed: these ranges go to the host also where they are in the target now, since an earlier move may be about to take them.
+    func run(
+        nothing: String, claiming claimed: (ranges: KeyRanges, target: Int)? = nil,
+        plan: (ShardMap) throws -> [PlannedMove]
+    ) throws {
         Interruption.hold()
         let link = try host.link()
-        let moves = try plan(try link.presentMap().map)
-        guard !moves.isEmpty else { return Terminal.say("\(nothing): nothing has to move") }
+        let (_, map, silent) = try link.presentMap()
+        let moves = try plan(map)
+        if let shard = moves.flatMap({ [$0.source, $0.target] }).first(where: silent.contains) {
+            throw CLIError(
+                "shard \(shard) does not answer, so nothing has moved: bring its quorum back, or leave it out")
+        }
+        guard !moves.isEmpty || claimed != nil && !dryRun else {
+            return Terminal.say("\(nothing): nothing has to move")
+        }
         for move in moves {
             Terminal.say(
                 "\(move.ranges.words) \(dryRun ? "would go " : "")from shard \(move.source) to shard \(move.target): \(move.ranges.brief)"
@@ -100,11 +125,16 @@ struct MoveRun: ParsableArguments {
         guard !dryRun else { return }
         let total = moves.reduce(0) { $0 + $1.ranges.count }
         var (tally, progress) = (Tally(), ByteProgress())
-        for move in moves {
+        let since = ContinuousClock.now
+        for move in claimed.map({ [$0] }) ?? moves.map({ (ranges: $0.ranges, target: $0.target) }) {
             for first in stride(from: 0, to: move.ranges.spans.count, by: Self.spansInRequest) {
-                let ticket = try link.ask(
-                    "move \(move.target) \(KeyRanges(move.ranges.spans[first...].prefix(Self.spansInRequest).joined()))"
-                )
+                let ranges = KeyRanges(move.ranges.spans[first...].prefix(Self.spansInRequest).joined())
+                guard
+                    let ticket = try link.askIfKnown(
+                        "move \(move.target) \(ranges)" + (pace == "auto" ? "" : " \(pace)"))
+                else {
+                    throw CLIError("the host's release has no choice of pace: upgrade it, or leave --pace out")
+                }
                 tally = try follow(ticket, at: link, after: tally) { tally in
                     // A host of an earlier release cannot tell.
                     var obstacle: String {
@@ -112,18 +142,39 @@ struct MoveRun: ParsableArguments {
                             ?? ""
                     }
                     progress.wait(
-                        "so far: \(Format.grouped(UInt64(tally.ranges))) of \(KeyRanges.words(total)) moved, \(tally.mebibytes) copied\(obstacle)"
+                        "so far: \(Format.grouped(UInt64(tally.ranges))) of \(KeyRanges.words(max(total, tally.ranges))) moved, \(Format.copied(tally.bytes, in: .now - since))\(obstacle)"
                     )
                 }
             }
         }
+        guard !moves.isEmpty || tally.ranges > 0 else { return Terminal.say("\(nothing): nothing has to move") }
         Terminal.say(
             "moved \(KeyRanges.words(tally.ranges)) with \(tally.mebibytes); their writes waited for \((tally.freezeMicroseconds + 999) / 1_000) ms at most"
         )
         guard tally.stuck.isEmpty else { throw CLIError(Mover.tooLarge(KeyRanges(spans: tally.stuck)).message) }
-        if try tally.ranges < total || !plan(link.presentMap().map).isEmpty {
-            Terminal.complain("somebody else has moved ranges meanwhile: see trireme shard list")
+        if try !plan(link.presentMap().map).isEmpty {
+            throw CLIError("somebody else has moved ranges meanwhile: see trireme shard list and trireme change list")
         }
+    }
+
+    /// Waits until the move has stopped, or until a second Ctrl-C.
+    private func stop(_ ticket: String, at link: any ReplicaLink) -> CLIError {
+        Interruption.clear()
+        var hasStopped = false
+        do {
+            _ = try link.ask("move-stop \(ticket)")
+            while !Interruption.isPending, !hasStopped {
+                usleep(20_000)
+                hasStopped = try link.ask("moving \(ticket)").hasPrefix("1")
+            }
+        } catch { hasStopped = "\(error)".hasSuffix(TriremeError.moveIsCancelled.message) }
+        if hasStopped {
+            return CLIError(
+                "it was interrupted, the move has stopped, and each range is whole in one shard: run it again to go on")
+        }
+        return CLIError(
+            "it was interrupted, and the move may go on: trireme change list shows it, and trireme change cancel stops it"
+        )
     }
 
     private func follow(_ ticket: String, at link: any ReplicaLink, after earlier: Tally, tell: (Tally) -> Void) throws
@@ -131,15 +182,13 @@ struct MoveRun: ParsableArguments {
     {
         var pauseMicroseconds: UInt32 = 10_000
         while true {
-            guard !Interruption.isPending else {
-                _ = try? link.ask("move-stop \(ticket)")
-                throw CLIError("it was interrupted, and each range is whole in one shard: run it again to go on")
-            }
+            guard !Interruption.isPending else { throw stop(ticket, at: link) }
             let words: [Substring]
             do { words = try link.ask("moving \(ticket)").split(separator: " ") } catch {
+                guard !Interruption.isPending else { continue }
                 guard (try? link.hostStatus()) == nil else { throw error }
                 throw CLIError(
-                    "the host has stopped answering, and each range is whole in one shard: run the command again, at any host"
+                    "the host has stopped answering, and each range is whole in one shard; another host may finish the move: run the command again, at any host"
                 )
             }
             let numbers = words.prefix(4).compactMap { Int($0) }

@@ -32,7 +32,10 @@ package struct RequestTerms: Equatable {
 package struct MovedRequest {
     package let tag: UInt64
     let bytes: [UInt8]
-    package let run: RangePlaces.Run
+    /// Where it has to go; `nil` where its shard was removed.
+    package let run: RangePlaces.Run?
+    /// Of its key, if the caller has named that.
+    package let range: Int?
     let terms: RequestTerms
 }
 

@@ -10,6 +10,8 @@ struct ClientSession {
 
     private let idleNanoseconds: UInt64
     private let renews: Bool
+    /// It is added to the client's own numbers.
+    let firstCommand: UInt64
     /// `nil` before the first command, and after it has ended.
     private(set) var number: UInt64?
     /// It has ended, and no other one follows.
@@ -20,6 +22,7 @@ struct ClientSession {
 
     init(_ settings: RemoteSettings) {
         (idleNanoseconds, renews) = (settings.sessionIdle.wholeNanoseconds, settings.renewsSession)
+        (number, firstCommand) = (settings.inheritedSession?.number, settings.inheritedSession?.firstCommand ?? 0)
     }
 
     mutating func noteUse(at now: UInt64) { usedAt = now }
@@ -38,7 +41,8 @@ struct ClientSession {
         guard isClosing || now - usedAt >= idleNanoseconds / 3 else { return nil }
         inFlight = isClosing ? .close : .keepAlive(number)
         usedAt = now
-        return isClosing ? .closeSession(number) : .keepAlive(session: number, oldestUnanswered: oldestUnanswered)
+        return isClosing
+            ? .closeSession(number) : .keepAlive(session: number, oldestUnanswered: firstCommand + oldestUnanswered)
     }
 
     mutating func take(reply: UnsafeRawBufferPointer) throws(Malformed) {

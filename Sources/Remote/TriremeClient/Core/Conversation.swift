@@ -148,7 +148,8 @@ package final class Conversation {
             ClientMessage.reads(strength, items).write(to: output)
         } else if let session = session.number {
             let header = CommandHeader(
-                session: session, number: number, oldestUnanswered: commands.oldest,
+                session: session, number: self.session.firstCommand + number,
+                oldestUnanswered: self.session.firstCommand + commands.oldest,
                 deadline: clock.translate(terms.deadline))
             ClientMessage.commands(header, items).write(to: output)
             self.session.noteUse(at: now)
@@ -268,7 +269,10 @@ package final class Conversation {
             return 1
         }
         let (terms, bytes) = (backlog.oldestTerms, backlog.oldestBytes)
-        onMoved(MovedRequest(tag: backlog.removeOldest(), bytes: bytes, run: run, terms: terms))
+        onMoved(
+            MovedRequest(
+                tag: backlog.removeOldest(), bytes: bytes, run: run, range: claimsRanges ? ClaimedRange.of(bytes) : nil,
+                terms: terms))
         return 0
     }
 
@@ -387,12 +391,25 @@ package final class Conversation {
             backlogs[queue.index].unwanted -= unread.items.count
             self.unread = nil
         }
+        if error.isShardRemoval { passOn(queue) }
         let doubt = TriremeError(.outcomeUnknown, "the command may have been executed or not: \(error)", cause: error)
         backlogs[queue.index].removeAll { tag, wasSent in
             settled.append((tag, wasSent && queue == .commands ? .unknown(doubt) : .refused(error)))
             unanswered -= 1
         }
         noteAnswers(in: queue)
+    }
+
+    /// The shard was removed. A request that names its range can follow its key, unless a copy may have been executed here ◆.
+    private func passOn(_ queue: RequestQueue) {
+        let backlog = backlogs[queue.index]
+        guard claimsRanges, let onMoved, backlog.inFlight == 0, queue.isRead || !backlog.isOldestInDoubt else { return }
+        backlog.review { tag, bytes, isAbandoned, terms in
+            guard !isAbandoned, let range = ClaimedRange.of(bytes) else { return true }
+            unanswered -= 1
+            onMoved(MovedRequest(tag: tag, bytes: bytes, run: nil, range: range, terms: terms))
+            return false
+        }
     }
 
     /// Gives back the memory of empty backlogs.

@@ -3,7 +3,8 @@
 /// The entries of some shards, sorted by their time, then by shard, then by position. Any two consumers get what they share in the same
 /// order, without a gap and without a duplicate.
 ///
-/// A consumer learns of an added shard within 2 s. Entries of that shard from before then may come after later ones.
+/// A consumer learns of an added shard within 2 s, and the first move there waits for that. One that is cut off for longer may get entries
+/// of that shard after later ones.
 ///
 /// ```swift
 /// var feed = host.events(after: stored).makeAsyncIterator()

@@ -1,5 +1,6 @@
 // Keeps a conversation connected to a replica that serves it.
 import CTriremeSockets
+import Glibc
 import TriremeClientProtocol
 
 final class Connector {
@@ -89,7 +90,10 @@ final class Connector {
 
     func flush() {
         guard let link, failure == nil else { return }
-        do {
+        do throws(TriremeError) {
+            if monotonicNanoseconds() > tickedAt + 2 * Self.tickNanoseconds, link.cluster != nil {
+                try Self.checkIsOpen(link.stream.descriptor)
+            }
             var hasMore: Bool
             repeat {
                 hasMore =
@@ -102,6 +106,13 @@ final class Connector {
             failure = error
             bell.ring()
         }
+    }
+
+    /// A caller that has not collected for long has not seen its replica go. A command that it wrote now would be in doubt.
+    private static func checkIsOpen(_ descriptor: Int32) throws(TriremeError) {
+        // POLLRDHUP
+        var socket = pollfd(fd: descriptor, events: 0x2000, revents: 0)
+        if poll(&socket, 1, 0) > 0 { throw TriremeError(.unavailable, "it has closed the connection") }
     }
 
     /// Sleeps until there is something to do.

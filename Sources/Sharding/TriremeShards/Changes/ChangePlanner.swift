@@ -24,7 +24,16 @@ package struct ChangePlanner: Sendable {
         case .keepShard(let id): try keepShard(id, &directory)
         case .drainHost(let id, let leaves): try drain(id, leaves: leaves, &directory)
         case .keepHost(let id): try keepHost(id, &directory)
+        case .giveUpShards(let ids): try giveUp(ids, directory)
+        case .cancelMove(let name): cancelMove(name, &directory)
         }
+    }
+
+    private func cancelMove(_ name: String, _ directory: inout Directory) -> ClusterChange.Plan {
+        let target = directory.records.moves.first { $0.name == name }?.target
+        directory.records.moves.removeAll { $0.name == name }
+        return ClusterChange.Plan(
+            id: target ?? -1, steps: ["The move stops. The ranges that have moved stay where they are."])
     }
 
     // MARK: Hosts
@@ -124,12 +133,38 @@ package struct ChangePlanner: Sendable {
         let free = emptiest(in: directory, forWitness: role == MemberRole.witness.rawValue).filter {
             !taken.contains($0.id) && disk < max(1, $0.disks.count)
         }
-        guard let chosen = free.first(where: { $0.site == site }) ?? free.first else {
+        let staying = taken.filter { $0 != leaving }.compactMap(directory.layout.member)
+        guard let chosen = free.first(where: { $0.site == site }) ?? Self.farthest(of: free, from: staying) else {
             throw invalid(
                 "no running host is left to take the replica of shard \(shard) from host \(leaving): add one with trireme host add, and start it"
             )
         }
         return chosen.id
+    }
+
+    /// The first host of a site that has the fewest of the others.
+    private static func farthest(of free: [Configuration.Member], from others: [Configuration.Member]) -> Configuration
+        .Member?
+    {
+        free.min { a, b in others.count { $0.site == a.site } < others.count { $0.site == b.site } }
+    }
+
+    /// - Parameter site: of the sequencer, which needs a member there.
+    private func spread(_ count: Int, around site: String?, in directory: Directory) -> [Int] {
+        let free = emptiest(in: directory)
+        var chosen = Array(free.filter { site != nil && $0.site == site }.prefix(1))
+        while chosen.count < count, let next = Self.farthest(of: free.filter { !chosen.contains($0) }, from: chosen) {
+            chosen.append(next)
+        }
+        return chosen.map(\.id).sorted()
+    }
+
+    private func siteWarnings(for hosts: [Int], in layout: Configuration) -> [String] {
+        let sites = hosts.compactMap { layout.member($0)?.site }
+        guard Set(layout.members.map(\.site)).count > 1, hosts.count > 2,
+            let site = sites.first(where: { site in 2 * sites.count { $0 == site } >= hosts.count })
+        else { return [] }
+        return ["It has no quorum without the site \(site.printable). Hosts in more sites would avoid that."]
     }
 
     /// The hosts that can take a replica now, those with the fewest first. One that is only a witness may be a small machine.
@@ -192,7 +227,7 @@ package struct ChangePlanner: Sendable {
             throw invalid("the next shard has the number \(id), and none is used twice: name that one, or none")
         }
         let copies = layout.shards[0].members.count { $0.role == .voter }
-        let hosts = named ?? emptiest(in: directory).prefix(copies).map(\.id).sorted()
+        let hosts = named ?? spread(copies, around: site, in: directory)
         guard named != nil || hosts.count == copies else {
             throw invalid(
                 "shard \(layout.shards[0].id) has \(copies) voters, and only \(hosts.count) hosts can take a replica now: add or start hosts, or name some"
@@ -212,7 +247,9 @@ package struct ChangePlanner: Sendable {
         directory.layout.shards.append(shard)
         directory.records.founders[id] = founders
         return ClusterChange.Plan(
-            id: id, steps: ["Shard \(id) is founded on \(Configuration.list("host", hosts)), without ranges."])
+            id: id,
+            steps: ["Shard \(id) is founded on \(Configuration.list("host", hosts)), without ranges."]
+                + siteWarnings(for: hosts, in: layout))
     }
 
     private func removeShard(_ id: Int, _ directory: inout Directory) throws(TriremeError) -> ClusterChange.Plan {
@@ -243,6 +280,14 @@ package struct ChangePlanner: Sendable {
             steps: moving + [
                 "Shard \(id) ends for good, with its feeds, and is deleted on \(Configuration.list("host", shard.members.map(\.host)))."
             ])
+    }
+
+    /// It only checks, since ``LostShards`` has to ask the other shards first.
+    private func giveUp(_ ids: [Int], _ directory: Directory) throws(TriremeError) -> ClusterChange.Plan {
+        guard let first = ids.first else { throw invalid("the list of lost shards is empty: name one at least") }
+        var (rest, steps) = (directory, [String]())
+        for id in Set(ids).sorted() { steps += try removeShard(id, &rest).steps.suffix(1) }
+        return ClusterChange.Plan(id: first, steps: steps)
     }
 
     /// A shard that a backup has caught in its removal is fenced without one, so this always tells the shard.

@@ -10,6 +10,8 @@ public struct ClusterChange: Sendable, Equatable {
         case keepShard(Int)
         case drainHost(Int, leaves: Bool)
         case keepHost(Int)
+        case giveUpShards([Int])
+        case cancelMove(name: String)
     }
     package let kind: Kind
 
@@ -24,7 +26,7 @@ public struct ClusterChange: Sendable, Equatable {
     /// Founds a shard, which owns no ranges yet.
     ///
     /// - Parameters:
-    ///   - hosts: `nil` for those with the fewest shards.
+    ///   - hosts: `nil` for those with the fewest shards, spread over the sites.
     ///   - id: the next number. It is needed while the last shard is on the same hosts and has no ranges.
     ///   - site: where its sequencer should be.
     public static func addShard(on hosts: [Int]? = nil, id: Int? = nil, site: String? = nil) -> ClusterChange {
@@ -32,6 +34,10 @@ public struct ClusterChange: Sendable, Equatable {
     }
     /// Moves a shard's ranges to the others, waits for the holds on its feeds, and deletes it.
     public static func removeShard(_ id: Int) -> ClusterChange { ClusterChange(.removeShard(id)) }
+    /// Removes shards that have lost their quorums for good, **with all their keys and events**. It cannot be cancelled.
+    ///
+    /// Its plan names the lost ranges and the transactions that may be torn. The lost members must never run again with their data.
+    public static func giveUpShards(_ ids: [Int]) -> ClusterChange { ClusterChange(.giveUpShards(ids)) }
     /// Cancels a removal that has not finished. The ranges that have moved stay where they are.
     public static func keepShard(_ id: Int) -> ClusterChange { ClusterChange(.keepShard(id)) }
     /// Replaces each of a host's replicas by one on another host, and deletes it. The host may be down.

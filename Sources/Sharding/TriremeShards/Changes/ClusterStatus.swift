@@ -46,7 +46,7 @@ public struct ClusterStatus: Sendable, Equatable {
         let removed = records.removals.filter { !$1.isCancelled }.keys.sorted().map { "shard \($0) is being removed" }
         changes =
             founded + replaced + removed
-            + records.moves.map { "the ranges \($0.ranges.brief) are moving to shard \($0.target)" }
+            + records.moves.map(\.summary)
     }
 
     /// The first sentence is about the directory, and the others are about what needs attention or is in flight.

@@ -12,7 +12,7 @@ enum Duty: Hashable, Sendable {
     case discard(shard: Int)
     case tendMembers(shard: Int)
     case remove(shard: Int, since: UInt64)
-    case move(id: UInt64, KeyRanges, to: Int)
+    case move(id: UInt64)
     case dropMove(id: UInt64)
 
     /// It ends as soon as the directory no longer asks for it. The others are short.

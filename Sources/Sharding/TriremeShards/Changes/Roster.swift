@@ -113,7 +113,7 @@ final class Roster: Sendable {
             guard !ended.contains(move.id) else { return .dropMove(id: move.id) }
             let isOrphan = directory.records.hosts[move.runner] == nil || base.network.health(of: move.runner) == .dead
             let isOwn = move.runner == base.id ? !attended.contains(move.id) : isOrphan && shards.contains(move.target)
-            return isOwn ? .move(id: move.id, move.ranges, to: move.target) : nil
+            return isOwn ? .move(id: move.id) : nil
         }
     }
 }

@@ -7,6 +7,9 @@ extension ShardHost {
     /// The hosts and the running changes, as far as this host knows; `nil` until the hosts have founded their directory.
     public var clusterStatus: ClusterStatus? { steward.status }
 
+    /// Asks the hosts how far each change is, and what it waits for.
+    public func runningChanges() async throws(TriremeError) -> [RunningChange] { try await steward.runningChanges() }
+
     /// Says what a change would do, and changes nothing.
     ///
     /// - Throws: as ``change(_:progress:)``.

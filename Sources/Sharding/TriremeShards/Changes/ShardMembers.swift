@@ -105,7 +105,7 @@ struct ShardMembers {
         guard !report.ids.contains(where: { report.members[$0].nextRole == .vacant }) else { return nil }
         guard !replacement.isCancelled else {
             if let added = known.seat(of: replacement.arriving) {
-                try await remove(added.id, for: replacement)
+                return try await remove(added.id, for: replacement)
             } else if !replica.host.hasUnresolvedChange(of: vacancy) {
                 try await base.proposer.change { directory in
                     guard isCurrent, directory.layout.shard(shard)?.seat(of: replacement.arriving) == nil else {
@@ -143,7 +143,7 @@ struct ShardMembers {
             }
         }
         if known.seat(of: replacement.arriving) != nil, let leaving = known.seat(of: replacement.leaving) {
-            try await remove(leaving.id, for: replacement)
+            return try await remove(leaving.id, for: replacement)
         }
         return nil
     }
@@ -157,11 +157,16 @@ struct ShardMembers {
         isCurrent && base.store.directory?.records.replacements.contains(replacement) == true
     }
 
-    private func remove(_ member: Int, for replacement: Directory.Replacement) async throws(TriremeError) {
+    private func remove(_ member: Int, for replacement: Directory.Replacement) async throws(TriremeError) -> String? {
+        let staying = replacement.isCancelled ? replacement.leaving : replacement.arriving
+        guard await base.steering.pass(clientsOf: shard, from: replacement.losing, to: staying) else {
+            return "its replica on host \(replacement.losing) answers its last commands"
+        }
         // The shard then survives as much as it did before the new member came.
         let isWhole = report.ids.allSatisfy {
             $0 == member || !report.members[$0].isAcceptor || report.members[$0].isHealthy
         }
         try await replica.change(.assign(nil, to: member, quorums: nil), force: isWhole) { isWanted(replacement) }
+        return nil
     }
 }

@@ -9,6 +9,7 @@ struct ShardRemoval {
     let proposer: DirectoryProposer
     /// `nil` for a service whose ranges never move. Such a shard is removed only if it was founded without any.
     let coordinator: Coordinator?
+    let newShards: NewShards
 
     /// Goes as far as it can.
     ///
@@ -24,6 +25,7 @@ struct ShardRemoval {
             guard case .named(let name) = standing, ShardFence(name) == fence else { return "it has refused its fence" }
         }
         guard !removal.isCancelled else {
+            try await coordinator?.rounds.awaitHandOvers(of: KeyRanges(0..<KeyRange.count), at: shard)
             try await proposer.change { if $0.records.removals[shard] == removal { $0.records.removals[shard] = nil } }
             return nil
         }
@@ -45,7 +47,10 @@ struct ShardRemoval {
             guard report.undecided.isEmpty, let backlog = try? TransactionCoding.backlogs.decode(answer),
                 backlog.prepared.isEmpty,
                 backlog.partners.isEmpty
-            else { return "it is empty, and waits until all shards have finished its last transactions" }
+            else {
+                return
+                    "it is empty, and waits until all shards have finished its last transactions; trireme shard list shows whether they answer"
+            }
             runs = report.runs
         }
         let holds = try await replica.holds(timeout: Self.timeout)
@@ -77,15 +82,21 @@ struct ShardRemoval {
     )
         async throws(TriremeError)
     {
-        try? await coordinator.rounds.learnAllRanges(timeout: Self.timeout)
-        let moves = try coordinator.rounds.router.map.movesToBalance(emptying: emptied).filter { $0.source == shard }
+        let silent = try await coordinator.rounds.learnReachableRanges(timeout: Self.timeout)
+        let map = coordinator.rounds.router.map
+        // A shard that does not answer gets nothing, unless no other one is left.
+        let hasHeir = map.shards.contains { !emptied.contains($0.id) && silent[$0.id] == nil }
+        let moves = try map.movesToBalance(emptying: hasHeir ? emptied + silent.keys : emptied).filter {
+            $0.source == shard
+        }
+        var done = MoveProgress()
+        let since = ContinuousClock.now
         for (place, move) in moves.enumerated() {
             let later = moves[(place + 1)...].reduce(0) { $0 + $1.ranges.count }
-            _ = try await Mover(coordinator, to: move.target).move(move.ranges) { progress in
-                tell(
-                    "\(progress.leftRanges + later) ranges are left"
-                        + (progress.obstacle.map { "; waiting, as \($0)" } ?? ""))
-            }
+            var mover = Mover(coordinator, from: shard, to: move.target)
+            mover.isTargetListed = true
+            try await newShards.admit(move.target, isListed: true)
+            done = try await mover.move(move.ranges, after: done) { tell($0.words(since: since, laterRanges: later)) }
         }
     }
 }

@@ -1,4 +1,5 @@
 // An operator's side of a change: its plan, its begin, and how far it is.
+import Logging
 
 extension Steward {
     /// - Parameter isDryRun: only says what would happen.
@@ -31,12 +32,35 @@ extension Steward {
             throw TriremeError(
                 .invalidArgument, "name other hosts, or add the shard by a file, since \(error.message)", cause: error)
         }
+        if case .giveUpShards(let ids) = change.kind {
+            return try await giveUp(ids, plan, in: directory, isDryRun: isDryRun)
+        }
         guard !isDryRun else { return plan }
         let decided = try await base.proposer.change { (directory) throws(TriremeError) in
             try planner.plan(change, in: &directory)
         }
         await catchUp()
         return decided
+    }
+
+    private func giveUp(_ ids: [Int], _ plan: ClusterChange.Plan, in directory: Directory, isDryRun: Bool)
+        async throws(TriremeError) -> ClusterChange.Plan
+    {
+        await catchUp()
+        guard let lost = try await LostShards(ids, in: directory, base, coordinator?.rounds) else { return plan }
+        if !isDryRun {
+            for line in lost.consequences(isBrief: false) {
+                logger.warning("directory: giving up \(Configuration.list("shard", ids)): \(line)")
+            }
+            do { try await lost.giveUp() } catch {
+                throw TriremeError(
+                    error.code,
+                    "\(error.message). Repeat the command, which may no longer say all of this: \(lost.consequences(isBrief: true).joined(separator: " "))",
+                    cause: error)
+            }
+            await catchUp()
+        }
+        return ClusterChange.Plan(id: plan.id, steps: lost.consequences(isBrief: true) + plan.steps)
     }
 
     /// Afterwards the host's configuration has the directory that it knows of.
@@ -56,7 +80,7 @@ extension Steward {
         return line
     }
 
-    private func remainder(of change: ClusterChange, id: Int, in directory: Directory) async throws(TriremeError)
+    func remainder(of change: ClusterChange, id: Int, in directory: Directory) async throws(TriremeError)
         -> String?
     {
         let records = directory.records
@@ -79,7 +103,7 @@ extension Steward {
                 return try cancelled("shard \(id) \(isRemoval ? "stays" : "is being removed")")
             }
             return await notes(onShard: id, at: shard.members.map(\.host))
-                ?? "shard \(id): waiting for it to have a quorum and a sequencer"
+                ?? Self.waitsForQuorum(id)
         case .drainHost(_, let leaves):
             guard let host = records.hosts[id] else { return nil }
             guard host.stage != .active else { return try cancelled("host \(id) stays") }
@@ -88,17 +112,39 @@ extension Steward {
             guard let first = left.first else {
                 return leaves ? "host \(id) hands its part in the directory over" : nil
             }
-            let hosts = (directory.layout.shard(first)?.members.map(\.host) ?? []).filter {
-                base.network.health(of: $0) != .dead
-            }
             let isPlanned =
                 records.removals[first] != nil
                 || records.replacements.contains { $0.shard == first && $0.losing == id }
             let note =
-                isPlanned ? await notes(onShard: first, at: hosts) : "shard \(first) has come since: repeat the command"
+                isPlanned
+                ? await notes(onMembersOf: first, in: directory) : "shard \(first) has come since: repeat the command"
             return "host \(id) still has \(Configuration.list("shard", left))" + (note.map { "; " + $0 } ?? "")
-        case .keepHost: return nil
+        case .keepHost:
+            guard records.hosts[id]?.stage == .active else { return try cancelled("host \(id) is drained") }
+            guard let work = records.replacements.first(where: { $0.leaving == id }) else { return nil }
+            return "shard \(work.shard) drops its new replica on host \(work.arriving)"
+                + (await notes(onMembersOf: work.shard, in: directory).map { "; " + $0 } ?? "")
+        case .giveUpShards: return nil
+        case .cancelMove(let name):
+            let runner = await moves.survey(stopping: name).first { $1.reports.contains { $0.move.name == name } }
+            if let runner { return "host \(runner.key) finishes or abandons the ranges in flight" }
+            // Its host may have died after the votes.
+            guard directory.layout.shard(id) != nil,
+                let report = try? await coordinator?.rounds.learnRanges(of: id, timeout: .seconds(2)),
+                !report.undecided.isEmpty
+            else { return nil }
+            return "shard \(id) has voted for the hand-over of \(report.undecided.brief), and waits for the other shard"
         }
+    }
+
+    private static func waitsForQuorum(_ shard: Int) -> String {
+        "shard \(shard): waiting for it to have a quorum and a sequencer; if it is lost for good, see trireme shard remove \(shard) --accept-loss --dry-run"
+    }
+
+    private func notes(onMembersOf shard: Int, in directory: Directory) async -> String? {
+        let hosts = directory.layout.shard(shard)?.members.map(\.host) ?? []
+        let isShort = 2 * hosts.count { base.network.health(of: $0) != .dead } <= hosts.count
+        return await notes(onShard: shard, at: hosts) ?? (isShort ? Self.waitsForQuorum(shard) : nil)
     }
 
     private func cancelled(_ result: String) throws(TriremeError) -> String? {
@@ -106,16 +152,8 @@ extension Steward {
     }
 
     private func notes(onShard shard: Int, at hosts: [Int]) async -> String? {
-        let all = await withTaskGroup(of: [UInt8]?.self) { [network = base.network] group in
-            for host in hosts {
-                group.addTask {
-                    await network.ask(host, .progress, Array("\(shard)".utf8), timeout: .milliseconds(500))
-                }
-            }
-            return await group.reduce(into: Set<String>()) {
-                $0.insert(String(decoding: $1 ?? [], as: UTF8.self).printable)
-            }
-        }.filter { !$0.isEmpty }
+        let answers = await base.network.ask(all: hosts, .progress, Array("\(shard)".utf8), timeout: .milliseconds(500))
+        let all = Set(answers.values.filter { !$0.isEmpty }.map { String(decoding: $0, as: UTF8.self).printable })
         return all.isEmpty ? nil : "shard \(shard): " + all.sorted().joined(separator: "; ")
     }
 

@@ -1,6 +1,8 @@
 // Keeps a host as the directory describes it, and does that host's share of the running changes (PROTOCOL §22).
 import Logging
 import Synchronization
+import TriremeRuntime
+import TriremeText
 
 /// Whoever runs a host's replicas.
 package protocol HostRunner: AnyObject, Sendable {
@@ -23,6 +25,8 @@ package final class Steward: Sendable {
         var notes: [Int: String] = [:]
         /// How often in a row each has failed.
         var failures: [Duty: Int] = [:]
+        /// By shard: since when its replica here fetches a snapshot.
+        var fetchingSince: [Int: ContinuousClock.Instant] = [:]
     }
     private struct Adopted {
         var version: UInt64?
@@ -33,8 +37,10 @@ package final class Steward: Sendable {
     let links: HostLinks
     /// `nil` for a service whose ranges never move.
     let coordinator: Coordinator?
+    let moves: RunningMoves
+    let logger: Logger
     private let roster: Roster
-    private let logger: Logger
+    private let newShards: NewShards
     private let state: Mutex<State> = Mutex(State())
     private let adopted: Mutex<Adopted> = Mutex(Adopted())
     private let bell: (rings: AsyncStream<Void>, sink: AsyncStream<Void>.Continuation) = {
@@ -45,7 +51,7 @@ package final class Steward: Sendable {
 
     package init(_ base: HostBase, _ links: HostLinks, moves coordinator: Coordinator?, logger: Logger) {
         (self.base, self.links, self.coordinator, self.logger) = (base, links, coordinator, logger)
-        roster = Roster(base)
+        (roster, moves, newShards) = (Roster(base), RunningMoves(base), NewShards(links, hasFeeds: links.schema != nil))
     }
     deinit { bell.sink.finish() }
 
@@ -86,7 +92,14 @@ package final class Steward: Sendable {
         local[shard].flatMap {
             $0.isLeaving ? nil : $0.failure.map { "it does not run on host \(base.id): \($0.message)" }
         }
-            ?? state.withLock { $0.notes[shard] }
+            ?? state.withLock { $0.notes[shard] } ?? fetchNote(onShard: shard)
+    }
+    private func fetchNote(onShard shard: Int) -> String? {
+        guard let report = local.replicas[shard]?.host.board.report,
+            let since = state.withLock({ $0.fetchingSince[shard] }), report.progressTotalBytes > 0
+        else { return nil }
+        return
+            "host \(base.id) fetches a snapshot of \(Format.size(Int(report.progressTotalBytes))), \(Format.copied(Int(report.progressBytes), in: .now - since))"
     }
 
     // MARK: The configuration
@@ -118,6 +131,7 @@ package final class Steward: Sendable {
                     to: file, at: base.id, started: Set(local.recordedShards.filter(local.hasStarted))) ?? file
             base.network.meet(present, file: file, departed: directory?.records.departed ?? [:])
             base.store.file = file
+            newShards.note(present)
             try links.adopt(present)
             try state.withLock { $0.runner }?.adopt(present)
             return present
@@ -139,6 +153,8 @@ package final class Steward: Sendable {
                 }
             }
         }
+        base.steering.follow(directory)
+        let fetching = directory?.isBusy == true ? replicas.filter { $1.host.board.report.progressTotalBytes > 0 } : [:]
         if base.network.cipher.follow(replicas.values) { local.listeners?.dismissChangedCallers() }
         let duties =
             directory.map { roster.duties(in: $0, links.configuration, replicas) }
@@ -148,6 +164,8 @@ package final class Steward: Sendable {
             directory?.layout.member(base.id)?.clientAddresses.isEmpty == true
             && base.configuration.member(base.id)?.clientAddresses.isEmpty == false
         state.withLock { state in
+            state.fetchingSince = Dictionary(
+                uniqueKeysWithValues: fetching.keys.map { ($0, state.fetchingSince[$0] ?? .now) })
             if lacksClientAddresses { state.done.remove(.enrol) }
             for (duty, task) in state.running where duty.isLong && !duties.contains(duty) { task.cancel() }
             state.notes = state.notes.filter { note in duties.contains { $0.shard == note.key } }
@@ -248,13 +266,19 @@ package final class Steward: Sendable {
             return try await members.advance(next, in: directory)
         case .remove(let shard, _):
             guard let replica, let removal = directory.records.removals[shard] else { break }
+            // The removal that this one cancels or repeats may still be moving ranges.
+            for (other, task) in state.withLock({ $0.running }) {
+                if case .remove(shard, let since) = other, since < removal.since { await task.value }
+            }
             return try await ShardRemoval(
-                shard: shard, removal: removal, replica: replica, proposer: proposer, coordinator: coordinator
+                shard: shard, removal: removal, replica: replica, proposer: proposer, coordinator: coordinator,
+                newShards: newShards
             )
             .advance(in: directory, tell: tell)
-        case .move(let move, let ranges, let target): try await resume(move, of: ranges, to: target)
+        case .move(let id):
+            if let move = directory.records.moves.first(where: { $0.id == id }) { try await resume(move) }
         case .dropMove(let move):
-            try await proposer.change { $0.records.moves.removeAll { $0.id == move } }
+            try await drop(move: move)
             roster.end(move: move, isListed: false)
         }
         return nil
@@ -264,26 +288,58 @@ package final class Steward: Sendable {
 
     /// Lists the move in the directory, so that it goes on if this host dies. Without the directory's quorum it runs unlisted.
     package func move(
-        _ ranges: KeyRanges, to target: Int, by coordinator: Coordinator, progress: (@Sendable (MoveProgress) -> Void)?
+        _ ranges: KeyRanges, to target: Int, pace: MovePace, by coordinator: Coordinator,
+        progress: (@Sendable (MoveProgress) -> Void)?
     ) async throws(TriremeError) -> MoveProgress {
+        guard links.router.atlas[target] != nil else { throw links.router.map.unknown(target) }
+        var mover = Mover(coordinator, to: target, pace: pace)
+        mover.isTargetListed = base.store.directory?.layout.shard(target) != nil
+        try await newShards.admit(target, isListed: mover.isTargetListed)
         let move = Directory.Move(id: .random(in: .min ... .max), ranges: ranges, target: target, runner: base.id)
-        let isListed = base.store.directory.map(base.proposer.hasQuorum) == true
+        let mayBeListed = mover.isTargetListed && base.store.directory.map(base.proposer.hasQuorum) == true
         roster.attend(move: move.id)
         defer {
-            roster.end(move: move.id, isListed: isListed)
+            roster.end(move: move.id, isListed: mayBeListed)
             bell.sink.yield()
         }
-        if isListed { try? await base.proposer.change(timeout: .milliseconds(500)) { $0.add(move) } }
-        return try await Mover(coordinator, to: target).move(ranges, progress: progress)
+        let listing: Void? =
+            !mayBeListed
+            ? nil
+            : try? await base.proposer.change(timeout: .seconds(2)) { $0.add(move) }
+        do {
+            let done = try await moves.run(
+                move, isListed: listing != nil, by: mover, coordinator.rounds,
+                progress: progress)
+            try await moves.checkIsDone(move, coordinator.rounds)
+            return done
+        } catch {
+            // Otherwise another host would go on with it, if this one died now.
+            guard Task.isCancelled, mayBeListed else { throw error }
+            if case .failure(let failure as TriremeError) = await Task(operation: { try await drop(move: move.id) })
+                .result
+            {
+                throw failure
+            }
+            throw error
+        }
     }
 
-    private func resume(_ move: UInt64, of ranges: KeyRanges, to target: Int) async throws(TriremeError) {
-        do { _ = try await coordinator.map { Mover($0, to: target) }?.move(ranges, progress: nil) } catch {
+    private func drop(move: UInt64) async throws(TriremeError) {
+        try await base.proposer.change { $0.records.moves.removeAll { $0.id == move } }
+    }
+
+    private func resume(_ move: Directory.Move) async throws(TriremeError) {
+        guard let coordinator else { return roster.end(move: move.id, isListed: true) }
+        var mover = Mover(coordinator, to: move.target)
+        mover.isTargetListed = true
+        do {
+            _ = try await moves.run(move, isListed: true, by: mover, coordinator.rounds, progress: nil)
+        } catch {
             guard ![.outcomeUnknown, .unavailable, .notSubmitted, .conflict, .stopped].contains(error.code) else {
                 throw error
             }
-            logger.warning("ranges: the move of \(ranges.brief) to shard \(target) is given up (\(error))")
+            logger.warning("ranges: the move of \(move.ranges.brief) to shard \(move.target) is given up (\(error))")
         }
-        roster.end(move: move, isListed: true)
+        roster.end(move: move.id, isListed: true)
     }
 }

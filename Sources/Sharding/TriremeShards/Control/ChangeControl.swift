@@ -3,7 +3,7 @@ import TriremeControl
 
 struct ChangeControl: Sendable {
     /// The requests that need no administrator.
-    static let questions: [Substring] = ["hosts", "plan-change", "change-progress"]
+    static let questions: [Substring] = ["hosts", "changes", "plan-change", "change-progress"]
 
     let steward: Steward
     let isLocalCluster: Bool
@@ -12,6 +12,10 @@ struct ChangeControl: Sendable {
     func answer(_ words: [Substring]) throws -> String? {
         switch words.first {
         case "hosts": return Self.lines(try blocking { try await steward.newestStatus() }).joined(separator: "\t")
+        case "changes":
+            return try blocking { try await steward.runningChanges() }.flatMap {
+                [$0.name, $0.cancellation.words, $0.summary]
+            }.joined(separator: "\t")
         case "recover-directory": return "\(try blocking { try await steward.recover() })"
         case "plan-change", "begin-change":
             let (change, isDryRun) = (try ClusterChange(words: words.dropFirst()), words[0] == "plan-change")
@@ -46,10 +50,12 @@ extension ClusterChange {
         case .keepShard(let id): "keep-shard \(id)"
         case .drainHost(let id, let leaves): "\(leaves ? "remove" : "drain")-host \(id)"
         case .keepHost(let id): "keep-host \(id)"
+        case .giveUpShards(let ids): "give-up-shards " + ids.map(String.init).joined(separator: " ")
+        case .cancelMove(let name): "cancel-move \(name)"
         }
     }
 
-    init(words: ArraySlice<Substring>) throws {
+    package init(words: ArraySlice<Substring>) throws {
         let values = words.dropFirst().map { $0 == "-" ? nil : String($0) }
         let last = values.count == 3 ? (id: values[1].flatMap(Int.init), site: values[2]) : nil
         switch (words.first, values.count == 1 ? values[0].flatMap(Int.init) : nil, last) {
@@ -62,6 +68,8 @@ extension ClusterChange {
         case ("drain-host", let id?, _): self = .drainHost(id)
         case ("remove-host", let id?, _): self = .removeHost(id)
         case ("keep-host", let id?, _): self = .keepHost(id)
+        case ("give-up-shards", _, _): self = .giveUpShards(values.map { $0.flatMap(Int.init) ?? -1 })
+        case ("cancel-move", _, _) where values.count == 1: self.init(.cancelMove(name: values[0] ?? ""))
         default: throw ControlError("this change is not understood: use the program that the host runs")
         }
     }

@@ -42,6 +42,10 @@ package struct Directory: Sendable, Equatable {
         package let target: Int
         /// The host that has begun it. While that one is dead, a host of the target goes on.
         let runner: Int
+
+        /// For operators.
+        var name: String { "move-" + String(id >> 32, radix: 16) }
+        var summary: String { "the ranges \(ranges.brief) are moving to shard \(target)" }
     }
     /// All but the layout. Files and messages have it, so only add fields, as docs/coding/changes.md says.
     package struct Records: Sendable, Equatable {

@@ -1,5 +1,5 @@
-import Logging
 // Which shards one host runs, and with which directory, core and share of the host each does.
+import Logging
 import Synchronization
 import TriremePlacement
 import TriremeRuntime

@@ -5,7 +5,7 @@ import Synchronization
 import TriremeClientProtocol
 
 package final class HostNetwork: Sendable {
-    package enum Topic: UInt8, Sendable { case directory, progress, redis }
+    package enum Topic: UInt8, Sendable { case directory, progress, redis, clients, moves }
     /// It must not block, and may reply later. A question may come more than once.
     package typealias Answerer = @Sendable (_ question: [UInt8], _ reply: @escaping @Sendable ([UInt8]) -> Void) -> Void
 
@@ -145,6 +145,16 @@ package final class HostNetwork: Sendable {
     func ask(_ host: Int, _ topic: Topic, _ bytes: [UInt8], timeout: Duration) async -> [UInt8]? {
         await withCheckedContinuation { caller in
             ask(host, topic, bytes, timeout: timeout) { caller.resume(returning: $0) }
+        }
+    }
+
+    /// Asks those of the hosts that may be alive, side by side. A host of an earlier release is silent on a topic that it lacks.
+    func ask(all hosts: [Int], _ topic: Topic, _ bytes: [UInt8], timeout: Duration) async -> [Int: [UInt8]] {
+        await withTaskGroup(of: (Int, [UInt8]?).self) { group in
+            for host in hosts where health(of: host) != .dead {
+                group.addTask { (host, await self.ask(host, topic, bytes, timeout: timeout)) }
+            }
+            return await group.reduce(into: [:]) { $0[$1.0] = $1.1 }
         }
     }
 

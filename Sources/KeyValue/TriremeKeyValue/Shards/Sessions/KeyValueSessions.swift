@@ -6,6 +6,8 @@ final class KeyValueSessions {
     struct Name: Hashable, Comparable {
         let shard: UInt16
         let number: UInt64
+        /// A stream copies one of 1,024 groups at a time.
+        fileprivate var group: UInt64 { (number &* 0x9E37_79B9_7F4A_7C15) >> 54 }
         static func < (a: Name, b: Name) -> Bool { (a.number, a.shard) < (b.number, b.shard) }
     }
     struct Outcome {
@@ -28,6 +30,14 @@ final class KeyValueSessions {
         var outcomes: [UInt64: Outcome] = [:]
     }
 
+    /// Some sessions as the source of a lean stream has them now.
+    struct Update {
+        let present: KeyValueSessionList
+        /// They have ended, perhaps after a command whose reply the target lacks ◆.
+        let gone: [Name]
+    }
+    static let updates: Wire<Update> = TransactionCoding.wire()
+
     static var guestMicroseconds: UInt64 { 3_600_000_000 }
     private static var bytesMaximum: Int { 16 << 20 }
     /// Such a reply takes less than its number does.
@@ -35,6 +45,7 @@ final class KeyValueSessions {
     private static var replyBytesMaximum: Int { 64 << 10 }
 
     @exclusivity(unchecked) private var sessions: [Name: Session] = [:]
+    private var groups: [UInt64: Set<Name>] = [:]
     /// Most guests have the same ranges, so each set stands once.
     private var guestRanges: [KeyRanges] = []
     /// Of the outcomes.
@@ -47,8 +58,10 @@ final class KeyValueSessions {
 
     func restore(_ list: KeyValueSessionList) {
         (sessions, guestRanges, bytes, ownShards) = (Dictionary(minimumCapacity: list.count), list.sets, 0, [])
+        groups = [:]
         list.visit { name, session in
             sessions[name] = session
+            groups[name.group, default: []].insert(name)
             bytes += session.bytes
             if session.isOwn { ownShards.insert(name.shard) }
         }
@@ -79,17 +92,22 @@ final class KeyValueSessions {
         return command.number < max(session.floor, session.knownFrom) ? .retired : nil
     }
 
-    /// Call it before the command is executed or waits. A guest stays unknown.
-    func noteUse(_ command: KeyValueSessionCommand, at now: UInt64) {
+    /// Call it before the command is executed or waits. A guest stays unknown. Returns whether the shard has one more session of its own.
+    func noteUse(_ command: KeyValueSessionCommand, at now: UInt64) -> Bool {
         let name = command.session
-        if !command.isGuest, sessions[name]?.isOwn != true {
+        let isNew = !command.isGuest && sessions[name]?.isOwn != true
+        if isNew {
+            groups[name.group, default: []].insert(name)
             sessions[name, default: Session(floor: 0, knownFrom: command.number, usedAt: now)].isOwn = true
             sessions[name]?.ranges = nil
             ownShards.insert(name.shard)
         }
-        guard let index = sessions.index(forKey: name), !sessions.values[index].hasExpired(at: now) else { return }
+        guard let index = sessions.index(forKey: name), !sessions.values[index].hasExpired(at: now) else {
+            return isNew
+        }
         sessions.values[index].usedAt = now
         bytes -= sessions.values[index].raiseFloor(to: min(command.oldestUnanswered, command.number))
+        return isNew
     }
 
     func keep(_ reply: [UInt8], to command: KeyValueSessionCommand, range: Int?, at now: UInt64) {
@@ -131,8 +149,12 @@ final class KeyValueSessions {
     /// One of this shard's own sessions has ended.
     func end(_ number: UInt64) {
         for name in ownShards.map({ Name(shard: $0, number: number) }) where sessions[name]?.isOwn == true {
-            bytes -= sessions.removeValue(forKey: name)?.bytes ?? 0
+            remove(name)
         }
+    }
+    private func remove(_ name: Name) {
+        bytes -= sessions.removeValue(forKey: name)?.bytes ?? 0
+        groups[name.group]?.remove(name)
     }
 
     // MARK: Moves
@@ -143,7 +165,10 @@ final class KeyValueSessions {
     }
 
     /// A session without replies there goes along too, since its floor may stand for a command in these ranges ◆.
-    func export(_ ranges: KeyRanges, at now: UInt64) -> KeyValueSessionList {
+    func export(_ ranges: KeyRanges, at now: UInt64) -> KeyValueSessionList { export(sessions, in: ranges, at: now) }
+    private func export(_ sessions: some Sequence<(key: Name, value: Session)>, in ranges: KeyRanges, at now: UInt64)
+        -> KeyValueSessionList
+    {
         let sets = guestRanges.map { $0.intersection(ranges) } + [ranges]
         let leaving: [(key: Name, value: Session)] = sessions.compactMap { name, session in
             guard let place = session.isOwn ? sets.count - 1 : session.ranges, !session.hasExpired(at: now),
@@ -160,28 +185,53 @@ final class KeyValueSessions {
         return KeyValueSessionList(leaving, sets: sets)
     }
 
-    /// The ranges have arrived with these sessions. Only moves bring guests, so this is also where the expired ones go.
-    func insert(_ others: KeyValueSessionList, with ranges: KeyRanges, at now: UInt64) {
-        var sets = guestRanges.map { $0.subtracting(ranges) }
+    var groupNumbers: [UInt64] { groups.filter { !$1.isEmpty }.keys.sorted() }
+    func names(inGroup number: UInt64) -> [Name] { groups[number]?.sorted() ?? [] }
+
+    func update(of names: [Name], in ranges: KeyRanges, at now: UInt64) -> Update {
+        Update(
+            present: export(
+                names.compactMap { name in sessions[name].map { (key: name, value: $0) } }, in: ranges, at: now),
+            gone: names.filter { sessions[$0]?.hasExpired(at: now) != false })
+    }
+    func apply(_ update: Update, in ranges: KeyRanges) {
+        merge(update.present)
+        for name in update.gone {
+            guard let former = sessions[name]?.ranges else { continue }
+            sessions[name]?.ranges = place(of: guestRanges[former].subtracting(ranges))
+        }
+        if bytes > Self.bytesMaximum { makeRoom() }
+    }
+
+    private func place(of set: KeyRanges) -> Int {
+        if let place = guestRanges.lastIndex(of: set) { return place }
+        guestRanges.append(set)
+        return guestRanges.count - 1
+    }
+
+    private func merge(_ others: KeyValueSessionList) {
         var unions: [SIMD2<Int>: Int] = [:]
         others.visit { name, other in
             var own = sessions.removeValue(forKey: name) ?? Session(floor: 0, knownFrom: 0, usedAt: 0)
             let pair = SIMD2(own.ranges ?? -1, other.ranges ?? -1)
             if unions[pair] == nil {
-                unions[pair] = sets.count
-                sets.append(
-                    (own.ranges.map { sets[$0] } ?? KeyRanges([])).union(
-                        other.ranges.map { others.sets[$0] } ?? KeyRanges([])))
+                let former = own.ranges.map { guestRanges[$0] } ?? KeyRanges([])
+                unions[pair] = place(of: former.union(other.ranges.map { others.sets[$0] } ?? KeyRanges([])))
             }
             bytes -= own.bytes
             own.merge(other, ranges: own.isOwn ? nil : unions[pair])
             bytes += own.bytes
             sessions[name] = own
+            groups[name.group, default: []].insert(name)
         }
-        for name in sessions.compactMap({ $1.hasExpired(at: now) ? $0 : nil }) {
-            bytes -= sessions.removeValue(forKey: name)?.bytes ?? 0
-        }
-        let renumbered = KeyValueSessionList.renumber(sets, used: sessions.values.lazy.compactMap(\.ranges))
+    }
+
+    /// The ranges have arrived with these sessions. Only moves bring guests, so this is also where the expired ones go.
+    func insert(_ others: KeyValueSessionList, with ranges: KeyRanges, at now: UInt64) {
+        guestRanges = guestRanges.map { $0.subtracting(ranges) }
+        merge(others)
+        for name in sessions.compactMap({ $1.hasExpired(at: now) ? $0 : nil }) { remove(name) }
+        let renumbered = KeyValueSessionList.renumber(guestRanges, used: sessions.values.lazy.compactMap(\.ranges))
         var index = sessions.startIndex
         while index != sessions.endIndex {
             if let place = sessions.values[index].ranges { sessions.values[index].ranges = renumbered.places[place] }

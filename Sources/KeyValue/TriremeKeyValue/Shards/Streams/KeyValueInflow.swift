@@ -1,4 +1,5 @@
 // Puts the pieces of a stream into the store of its target, and removes the keys of ranges that a shard does not own.
+import CTrireme
 import Trireme
 
 struct KeyValueInflow {
@@ -8,11 +9,14 @@ struct KeyValueInflow {
 
     let store: UnsafeMutablePointer<KeyValueStore>
     let ranges: KeyRanges
+    /// Set for a lean stream.
+    var sessions: KeyValueSessions?
 
     /// Returns false at an entry that no store gives, or that is of another range.
     func apply(_ piece: [UInt8]) -> Bool {
         var hash: (key: UnsafeRawBufferPointer, hash: UInt64)?
         return KeyValuePiece.visit(piece) { entry in
+            if entry.kind == .sessions { return apply(sessions: Array(entry.first)) }
             guard entry.kind.hasNumber else { return hash.map { apply(field: entry, $0.key, $0.hash) } ?? false }
             guard entry.first.count <= store.pointee.limits.keyBytes, ranges.contains(range: KeyRange.of(entry.first))
             else { return false }
@@ -20,6 +24,14 @@ struct KeyValueInflow {
             if entry.kind == .hash { hash = (entry.first, own) }
             return apply(entry, own)
         }
+    }
+
+    private func apply(sessions bytes: [UInt8]) -> Bool {
+        guard let sessions, let update = try? KeyValueSessions.updates.decode(bytes), update.present.isWellFormed else {
+            return false
+        }
+        sessions.apply(update, in: ranges)
+        return true
     }
 
     private func apply(_ entry: KeyValuePiece.Entry, _ hash: UInt64) -> Bool {
@@ -42,8 +54,11 @@ struct KeyValueInflow {
             if let place, !place.record.form.contains(.hash) {
                 store.pointee.write(value, at: Int(entry.number), place, hash)
             }
-        case .deadline: if let place, place.record.large != nil { store.pointee.setDeadline(place, hash, entry.number) }
-        case .hash, .field, .noField: break
+        case .deadline:
+            if let place, place.record.large != nil || sessions != nil {
+                store.pointee.setDeadline(place, hash, entry.number)
+            }
+        case .hash, .field, .noField, .sessions: break
         }
         return true
     }
@@ -82,6 +97,7 @@ struct KeyValueInflow {
         var left: KeyRanges { KeyRanges(ranges.all.filter { store.pointee.rangeSizes[$0].keys > 0 }) }
         guard !left.isEmpty else { return (KeyRanges([]), 0) }
         repeat {
+            _ = store.pointee.table.visitSlice(at: next) { trm_prefetch_write($0.base) }
             next = store.pointee.table.visitSlice(at: next) { record in
                 looks += 1
                 guard ranges.contains(range: KeyRange.of(record.key)) else { return }

@@ -1,4 +1,5 @@
 // Makes one piece of a stream from the store of its source. It changes nothing, and keeps nothing between two pieces.
+import CTrireme
 import Trireme
 
 /// It takes records as they are, also expired ones: a transaction may still commit on those.
@@ -9,6 +10,7 @@ struct KeyValueOutflow {
     private static var sliceBytes: Int { 64 << 10 }
 
     private let store: UnsafePointer<KeyValueStore>
+    private let sessions: KeyValueSessions
     private let journal: ChangeJournal
     private var cursor: StreamCursor
     private var piece: KeyValuePiece = KeyValuePiece()
@@ -16,11 +18,12 @@ struct KeyValueOutflow {
     private var present: UnsafeMutableRawPointer?
 
     static func piece(
-        of journal: ChangeJournal, in store: UnsafePointer<KeyValueStore>, from cursor: inout StreamCursor, bytes: Int
+        of journal: ChangeJournal, in store: UnsafePointer<KeyValueStore>, _ sessions: KeyValueSessions,
+        from cursor: inout StreamCursor, bytes: Int
     )
         -> [UInt8]
     {
-        var outflow = KeyValueOutflow(store: store, journal: journal, cursor: cursor)
+        var outflow = KeyValueOutflow(store: store, sessions: sessions, journal: journal, cursor: cursor)
         outflow.addChanges(upTo: cursor.hasSeenAll ? bytes : bytes / 2)
         outflow.walk(
             upTo: outflow.piece.bytes.count + max(bytes / 2, bytes - outflow.piece.bytes.count), looks: bytes / 8)
@@ -55,6 +58,20 @@ struct KeyValueOutflow {
             piece.add(
                 .bytes, record.key, .init(rebasing: record.value[first..<min(end, record.valueBytes)]),
                 number: UInt64(first))
+        case .deadline:
+            if let record, !record.form.contains(.hash) {
+                piece.add(.deadline, record.key, number: record.deadlineIfAny)
+            }
+        case .session, .sessionGroup:
+            guard change.key.count == 16 else { return }
+            let (number, shard) = change.key.loadUnaligned(as: (UInt64, UInt64).self)
+            let names =
+                change.kind == KeyValueChange.session.rawValue
+                ? [KeyValueSessions.Name(shard: UInt16(clamping: shard), number: number)]
+                : sessions.names(inGroup: number)
+            KeyValueSessions.updates.encode(
+                sessions.update(of: names, in: journal.ranges, at: store.pointee.now * 1_000)
+            ).withUnsafeBytes { piece.add(.sessions, $0) }
         }
     }
 
@@ -65,7 +82,8 @@ struct KeyValueOutflow {
             return piece.add(.smallHash, record.key, record.value, number: record.deadlineIfAny)
         } else {
             piece.add(
-                .string, record.key, .init(rebasing: record.value.prefix(Self.sliceBytes)), number: record.deadlineIfAny
+                .string, record.key, .init(rebasing: record.value.prefix(Self.sliceBytes)),
+                number: journal.isPostponed(record.key) ? 0 : record.deadlineIfAny
             )
             guard record.valueBytes > Self.sliceBytes else { return }
         }
@@ -84,10 +102,13 @@ struct KeyValueOutflow {
         let store = store
         if journal.ranges.all.allSatisfy({ store.pointee.rangeSizes[$0].keys == 0 }) { cursor.walk = nil }
         var looks = 0
+        // Most of a walk's time would go into cache misses.
+        var ahead = store.pointee.table.scan(from: cursor.walk ?? 0, records: 8) { trm_prefetch_write($0.base) }
         repeat {
             if let hash = cursor.open.first {
                 addParts(ofKeysWith: hash, upTo: end)
             } else if let start = cursor.walk {
+                ahead = store.pointee.table.scan(from: ahead, records: 1) { trm_prefetch_write($0.base) }
                 let next = store.pointee.table.scan(from: start, records: 1) { record in
                     if journal.covers(range: KeyRange.of(record.key)) { add(record) }
                 }

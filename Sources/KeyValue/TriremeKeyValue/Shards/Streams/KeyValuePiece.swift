@@ -11,10 +11,12 @@ struct KeyValuePiece {
         case bytes
         /// Key. The next fields are this large hash's.
         case hash
-        /// Key and deadline of a large hash.
+        /// Key and deadline of a large hash, or of a string in a lean stream.
         case deadline
         /// Name, and value if there is one.
         case field, noField
+        /// An encoded ``KeyValueSessions/Update``, in a lean stream.
+        case sessions
 
         var hasNumber: Bool { self != .field && self != .noField }
     }
