@@ -11,15 +11,15 @@ member() { echo "{\"id\": $1, \"address\": \"127.0.0.1\", \"respPort\": $(port "
 # The key b is in shard 0, and a in shard 1.
 cat >cluster.json <<END
 {"clusterID": "$ID", "interface": "lo", "group": {"port": $GROUP}, "allowSingleCopy": true, "log": {"segmentMebibytes": 2, "segments": 8},
- "members": [$(member 0), $(member 1), $(member 2)],
- "shards": [{"id": 0, "members": [0, 1], "ranges": [0, 8191]}, {"id": 1, "members": [0], "ranges": [8192, 16383]}, {"id": 2, "members": [0, 2], "ranges": []}]}
+ "members": [$(member 0), $(member 1), $(member 2), $(member 3)],
+ "shards": [{"id": 0, "members": [0, 1, 2], "ranges": [0, 8191]}, {"id": 1, "members": [0], "ranges": [8192, 16383]}, {"id": 2, "members": [0, 2, 3], "ranges": []}]}
 END
-for host in 0 1 2; do start $host cluster --format; done
+for host in 0 1 2 3; do start $host cluster --format; done
 eventually 60 replies OK mset a 1 b 2 || die "no transaction commits"
 eventually 60 "$TRIREME" host list --data 0 >/dev/null || die "the hosts found no directory"
 refuses 'has its quorum' "$TRIREME" shard remove 2 --accept-loss --data 0
 
-kill_it 2
+for host in 2 3; do kill_it $host; done
 says 'does not answer' "$TRIREME" shard list --data 0
 ready 0 || die "a lost shard without ranges keeps its host from being ready"
 says 'moved 1 range' "$TRIREME" shard move --ranges 5 --to 1 --data 0

@@ -33,17 +33,26 @@ public enum KeyRange {
     }()
     /// The range of a number's decimal digits. A CRC is linear, so the digits need not be written out, nor be taken in their order.
     @usableFromInline static func of(decimal key: Int64) -> Int {
-        var (sum, rest, row) = (UInt16(0), key.magnitude, digitSums)
-        repeat {
-            sum ^= row[Int(truncatingIfNeeded: rest % 10)]
-            (rest, row) = (rest / 10, row + 11)
-        } while rest > 0
-        return Int(key < 0 ? sum ^ row[10] : sum)
+        var (sum, rest, row) = (UInt16(0), key.magnitude, groupSums)
+        while rest >= 1_000 {
+            sum ^= row[Int(truncatingIfNeeded: rest % 1_000)]
+            (rest, row) = (rest / 1_000, row + 3_000)
+        }
+        return Int(sum ^ row[Int(truncatingIfNeeded: rest) &+ (key < 0 ? 2_000 : 1_000)])
     }
-    /// The range of each digit and of the minus sign, when 0 to 19 zero bytes follow.
-    private nonisolated(unsafe) static let digitSums: UnsafePointer<UInt16> = {
-        let (sums, signs) = (UnsafeMutablePointer<UInt16>.allocate(capacity: 220), Array("0123456789-".utf8))
-        for place in 0..<220 { sums[place] = UInt16(of([signs[place % 11]] + repeatElement(0, count: place / 11))) }
+    /// For each group of three digits, from the right: the ranges of its 1,000 values with leading zeros, without, and after a minus sign.
+    private nonisolated(unsafe) static let groupSums: UnsafePointer<UInt16> = {
+        let signs = (0..<22).map { zeros in "0123456789-".utf8.map { UInt16(of([$0] + repeatElement(0, count: zeros))) }
+        }
+        let sums = UnsafeMutablePointer<UInt16>.allocate(capacity: 21_000)
+        for place in 0..<21_000 {
+            let (first, form) = (place / 3_000 * 3, place / 1_000 % 3)
+            var (sum, rest, next) = (UInt16(0), place % 1_000, first)
+            repeat {
+                (sum, rest, next) = (sum ^ signs[next][rest % 10], rest / 10, next + 1)
+            } while form == 0 ? next < first + 3 : rest > 0
+            sums[place] = form == 2 ? sum ^ signs[next][10] : sum
+        }
         return UnsafePointer(sums)
     }()
 

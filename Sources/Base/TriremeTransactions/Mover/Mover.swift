@@ -31,6 +31,8 @@ public struct MoveProgress: Sendable, Equatable {
 package struct Mover: Sendable {
     /// Ranges move together up to about this size.
     private static var usualBytes: Int { 256 << 10 }
+    /// After a stream of this size, fewer walks are worth more than small steps.
+    private static var longWalkBytes: Int { 4 << 20 }
     /// Each step of a survey is short. So many of them share a round trip.
     private static var surveySteps: Int { 4 }
     /// A move gives up when nothing has moved for so long.
@@ -59,7 +61,7 @@ package struct Mover: Sendable {
         var (progress, count, movedAt) = (earlier, 1, ContinuousClock.now)
         progress.copiedBytes = 0
         var (source, isStreamed, longAttempts) = (Int?.none, false, 0)
-        var (watch, canBeLean, isPlain) = (IdleWatch([], rounds), false, false)
+        var (watch, canBeLean, isPlain, mayGrow) = (IdleWatch([], rounds), false, false, true)
         try await checkCanMove(target)
         do { try await checkIsOnlyOneWithItsNumber() } catch {
             // The first shard may be lost, and has no part in this move.
@@ -96,7 +98,7 @@ package struct Mover: Sendable {
                     watch = IdleWatch([owner, target], rounds)
                     continue
                 }
-                let chunk = KeyRanges(own.prefix(count))
+                let chunk = KeyRanges(spans: Array(KeyRanges(own.prefix(count)).spans.prefix(RangeMove.rangesMaximum)))
                 let request = RangeMove.Request(id: .random(), source: owner, target: target, ranges: chunk)
                 let streaming = StreamCopy.Terms(
                     isLean: !exchange(&isPlain, with: false) && canBeLean, pace: pace, shards: watch
@@ -108,13 +110,20 @@ package struct Mover: Sendable {
                 switch try await Transfer(
                     coordinator, request, streaming: isStreamed ? streaming : nil
                 ).run() {
-                case .needsPlainStream: (isPlain, movedAt) = (true, .now)
+                case .needsPlainStream: (isPlain, count, movedAt) = (true, min(count, RangeMove.rangesMaximum), .now)
+                case .refused(.noMemory, _) where chunk.count > RangeMove.rangesMaximum:
+                    (mayGrow, count, movedAt) = (false, RangeMove.rangesMaximum, .now)
                 case .moved(let bytes, let frozen):
                     progress.note(ranges: chunk.count, bytes: bytes, frozen: frozen)
                     (movedAt, longAttempts) = (.now, 0)
                     let usual =
                         isStreamed ? 2 * count : min(4 * chunk.count, chunk.count * Self.usualBytes / max(1, bytes))
                     count = max(1, min(RangeMove.rangesMaximum, usual))
+                    if canBeLean, mayGrow, chunk.count >= RangeMove.rangesMaximum, bytes > Self.longWalkBytes,
+                        watch.areIdle()
+                    {
+                        count = RangeMove.leanRangesMaximum
+                    }
                 case .refused(.tooLarge, _) where chunk.count > 1, .refused(.outrun, _) where chunk.count > 1:
                     (count, movedAt) = ((chunk.count + 3) / 4, .now)
                 case .refused(.busy, _):

@@ -25,6 +25,9 @@ struct StreamCopy {
     /// A piece that the target may have in part. Under its number it may get no other ◆.
     private var unconfirmed: StreamPiece?
     private var pace: StreamPace = StreamPace()
+    /// At full speed, the source makes the next piece while the target takes the last one.
+    private var readsAhead: Bool = false
+    private var readAhead: Task<StreamPiece?, Never>?
 
     init(_ stream: RangeStream, through rounds: TransactionRounds, _ terms: Terms) {
         (self.stream, self.rounds, self.terms) = (stream, rounds, terms)
@@ -51,6 +54,7 @@ struct StreamCopy {
                     return refusal
                 }
             } catch {
+                readAhead.take()?.cancel()
                 // A read and a fragment may both be repeated, and an election must not cost the whole copy.
                 guard !isFrozen, TransactionRounds.passing.contains(error.code), .now < triedSince + Self.retryTimeout,
                     (try? await Task.sleep(for: .milliseconds(50))) != nil
@@ -65,17 +69,19 @@ struct StreamCopy {
             }
             guard !Task.isCancelled else { throw .moveIsCancelled }
             let pause = isFrozen ? .zero : pause(afterBytes: bytes - before, took: begin.duration(to: .now))
+            readsAhead = !isFrozen && pause == .zero
             if pause > .zero { try? await Task.sleep(for: pause) }
         }
     }
 
     private mutating func pause(afterBytes count: Int, took time: Duration) -> Duration {
+        let isIdle = terms.shards.areIdle()
         if let rate = terms.pace.bytesPerSecond, backlog == 0 {
             return pace.note(bytes: count, took: time, bytesPerSecond: rate)
         }
         // The last two hold where large values are replaced while they are copied.
         let isBehind = backlog > 0 || cursor.walk == nil || stream.bytes > 0 && bytes > stream.bytes
-        return pace.note(took: time, isBehind: terms.shards.areIdle() || isBehind)
+        return pace.note(took: time, isBehind: isIdle || isBehind)
     }
 
     private mutating func copyPiece(bytes wanted: Int) async throws(TriremeError) -> Transfer.Result? {
@@ -83,15 +89,19 @@ struct StreamCopy {
         let piece: StreamPiece
         if let unconfirmed {
             piece = unconfirmed
+        } else if let ready = await readAhead.take()?.value {
+            piece = ready
         } else {
-            let answer = try await rounds.ask(
-                .nextPiece(stream, from: cursor, bytes: wanted), of: source, timeout: Transfer.stepTimeout)
-            piece = (try? TransactionCoding.streamPieces.decode(answer)) ?? .refused(.immovable)
+            piece = try await Self.read(stream, from: cursor, bytes: wanted, rounds)
         }
         switch piece {
         case .refused(let refusal): return .refused(refusal, shard: source)
         case .piece(let contents, let next, let unread):
             unconfirmed = piece
+            // ◆ The freeze follows a piece that has seen all, and no piece from before it may count as its last read.
+            if readsAhead, !next.hasSeenAll {
+                readAhead = Task { [stream, rounds] in try? await Self.read(stream, from: next, bytes: wanted, rounds) }
+            }
             let fragments = StreamFragment.all(of: contents, piece: pieces, in: stream)
             if let refusal = try await rounds.sendAll(fragments.map { .stream(.fragment($0)) }, to: target) {
                 return .refused(refusal, shard: target)
@@ -102,6 +112,14 @@ struct StreamCopy {
             terms.tell(bytes)
             return nil
         }
+    }
+
+    private static func read(_ stream: RangeStream, from cursor: StreamCursor, bytes: Int, _ rounds: TransactionRounds)
+        async throws(TriremeError) -> StreamPiece
+    {
+        let answer = try await rounds.ask(
+            .nextPiece(stream, from: cursor, bytes: bytes), of: stream.request.source, timeout: Transfer.stepTimeout)
+        return (try? TransactionCoding.streamPieces.decode(answer)) ?? .refused(.immovable)
     }
 
     private mutating func confirmChanges() {

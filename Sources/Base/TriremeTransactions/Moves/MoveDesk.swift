@@ -62,6 +62,7 @@ final class MoveDesk {
         case .survey(let wanted): if wanted.isWellFormed { contents.survey(wanted) }
         case .freeze(let request):
             guard streams.outflow == nil else { throw .locked }
+            guard request.isWellFormed, request.ranges.count <= RangeMove.rangesMaximum else { throw .malformed }
             return .frozen(try freeze(request, contents, obstacle))
         case .name(let shard, let proposal): return .named(try ranges.name(shard, proposal))
         case .fence(let fence): return .named(ranges.set(fence).name)
@@ -167,6 +168,9 @@ final class MoveDesk {
     {
         if let stream = streams.outflow, stream.request == request { return stream }
         if let other = streams.outflow { throw ranges.isPrepared(other.request.id) ? .locked : .busy }
+        guard request.isWellFormed, contents.hasLeanStreams || request.ranges.count <= RangeMove.rangesMaximum else {
+            throw .malformed
+        }
         try ranges.checkCanLeave(request)
         let bytes = try contents.bytes(leaving: request.ranges)
         let stream = RangeStream(

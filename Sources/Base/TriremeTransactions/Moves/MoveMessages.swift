@@ -6,6 +6,8 @@ package struct RangeMove: Sendable, Equatable {
     /// A piece and its move fit into the smallest `maximumCommandBytes`.
     package static let pieceBytes: Int = 32 << 10
     package static let rangesMaximum: Int = 512
+    /// A lean stream may have so many, in at most ``rangesMaximum`` spans. Each stream walks through all keys of its source.
+    static let leanRangesMaximum: Int = 4_096
     /// The most that one range may hold. Both shards keep a copy while it moves.
     package static let bytesMaximum: Int = 256 << 20
     /// The most that several ranges may hold together, so that none is frozen for long because of another.
@@ -22,7 +24,8 @@ package struct RangeMove: Sendable, Equatable {
         }
         var isWellFormed: Bool {
             source != target && [source, target].allSatisfy(Configuration.Shard.ids.contains) && ranges.isWellFormed
-                && (1...RangeMove.rangesMaximum).contains(ranges.count)
+                && (1...RangeMove.leanRangesMaximum).contains(ranges.count)
+                && ranges.spans.count <= RangeMove.rangesMaximum
         }
     }
 

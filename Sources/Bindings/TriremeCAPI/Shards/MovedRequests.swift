@@ -7,6 +7,7 @@ import TriremeClient
 final class MovedRequests {
     /// Each with the shard that has its key, or once had it.
     private var waiting: Fifo<(request: MovedRequest, shard: Int)> = Fifo()
+    private var hasAskedTwice: Bool = false
     private var fetchedAt: ContinuousClock.Instant = .now
     private var draining: Set<Int> = []
     private var places: RangePlaces = RangePlaces()
@@ -45,6 +46,9 @@ final class MovedRequests {
         if .now >= fetchedAt + .seconds(1), (try? fetchMap(for: ends)) != false { fetchedAt = .now }
         return .now < fetchedAt + .seconds(2)
     }
+
+    /// Nobody would read its answer, so the client's descriptor would stay readable.
+    func dropUnwantedLookup() { if isIdle { lookup = nil } }
 
     /// Sends what waits, as far as there is room. Returns whether new requests may go again.
     func advance(_ ends: ShardEnds, into completions: inout Completions) -> Bool {
@@ -112,6 +116,9 @@ final class MovedRequests {
             lookup = (client, since)
             return false
         }
+        // The answer may have waited for a caller that was busy. One that always is must still get a map.
+        hasAskedTwice = !hasAskedTwice && .now > since + .seconds(1)
+        if hasAskedTwice { return try fetchMap(for: ends) }
         // Requests may still wait there, and routes may still lead there.
         draining.formUnion(map.removed.map(\.id).filter { !ends.map.wasRemoved($0) })
         ends.extend(to: map)

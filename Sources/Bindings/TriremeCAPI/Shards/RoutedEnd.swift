@@ -242,6 +242,7 @@ final class RoutedEnd: ClientEnd {
             }
         let hasFollowed = moved?.isIdle == false && moved?.advance(ends, into: &completions) == true
         merges.deliver(limit: completions.room, entries: mayDeliver, into: &completions)
+        if merges.count == 0 { moved?.dropUnwantedLookup() }
         ends.flush()
         if ends.hasDue || completions.room == 0 { bell.ring() }
         return hadNews || hasFollowed

@@ -46,12 +46,17 @@ extension RespConnection {
     }
 
     private func answersWithoutReplica(_ verb: RespVerb) -> Bool {
-        let isRemoved = !isInTransaction && loop.configuration.node.map { $0.host.hints.wasRemoved($0.shard) } == true
+        func isGone(_ shard: Int) -> Bool {
+            !isInTransaction && loop.configuration.node?.host.hints.wasRemoved(shard) == true
+        }
         switch verb {
-        case .closeSession where isRemoved: reply("+OK\r\n" as StaticString)
+        case .closeSession where SessionID(text(1)).flatMap(shard(of:)).map(isGone) == true:
+            reply("+OK\r\n" as StaticString)
         // A SCAN that has begun ends here. A new one has to learn of the present shards.
-        case .scan where isRemoved && text(1) != "0": reply("*2\r\n$1\r\n0\r\n*0\r\n" as StaticString)
-        case .wait, .flush, .openSession, .closeSession: return refuseWhole(Array(RespError.diverted.utf8))
+        case .scan where isGone(loop.configuration.node?.shard ?? 0) && text(1) != "0":
+            reply("*2\r\n$1\r\n0\r\n*0\r\n" as StaticString)
+        case .wait, .flush, .openSession, .closeSession, .runInSession:
+            return refuseWhole(Array(RespError.diverted.utf8))
         default: return false
         }
         return true
@@ -66,7 +71,9 @@ extension RespConnection {
         caughtUp.futureResult.assumeIsolated().whenSuccess { isCurrent in
             self.isPaused = false
             guard !self.isClosed else { return }
-            if isCurrent, ranges.contains(where: { !node.ranges.contains($0) && !node.ranges.hasSeenMove(of: $0) }) {
+            if isCurrent, !node.ranges.isDiverted,
+                ranges.contains(where: { !node.ranges.contains($0) && !node.ranges.hasSeenMove(of: $0) })
+            {
                 if !self.redirect(ranges, mayBeSpread: false) { self.reply(RespError.behind) }
             } else {
                 self.reply(RespError.behind)
@@ -163,7 +170,9 @@ extension RespConnection {
                 hasSeveral || exchange(&first, with: range) ?? range != range, isLeaving || own.isLeaving(range)
             )
         }
-        if first == nil, own.isDiverted, loop.encoder.operation.readsAllKeys { return readElsewhere() }
+        if first == nil, own.isDiverted {
+            return loop.encoder.operation.readsAllKeys ? readElsewhere() : refuse(RespError.diverted)
+        }
         guard
             !foreign.isEmpty
                 || isLeaving

@@ -129,10 +129,11 @@ extension Steward {
             let runner = await moves.survey(stopping: name).first { $1.reports.contains { $0.move.name == name } }
             if let runner { return "host \(runner.key) finishes or abandons the ranges in flight" }
             // Its host may have died after the votes.
-            guard directory.layout.shard(id) != nil,
-                let report = try? await coordinator?.rounds.learnRanges(of: id, timeout: .seconds(2)),
-                !report.undecided.isEmpty
-            else { return nil }
+            guard directory.layout.shard(id) != nil, let rounds = coordinator?.rounds else { return nil }
+            guard let report = try? await rounds.learnRanges(of: id, timeout: .seconds(2)) else {
+                return Self.waitsForQuorum(id)
+            }
+            guard !report.undecided.isEmpty else { return nil }
             return "shard \(id) has voted for the hand-over of \(report.undecided.brief), and waits for the other shard"
         }
     }
