@@ -230,17 +230,21 @@ extension RespConnection {
         return finishSubmitting(nil, .log, isRead: false)
     }
 
-    /// Later commands of this connection wait until `answer` has replied.
     private func refresh(_ places: Range<Int>, _ prober: RespProber, then answer: @escaping () -> Void) {
         let refreshed = loop.eventLoop.makePromise(of: Void.self)
+        pause(until: refreshed.futureResult, then: answer)
+        prober.refresh(places, refreshed)
+    }
+
+    /// Later commands of this connection wait until `answer` has replied.
+    private func pause(until event: EventLoopFuture<Void>, then answer: @escaping () -> Void) {
         isPaused = true
-        refreshed.futureResult.assumeIsolated().whenSuccess {
+        event.assumeIsolated().whenSuccess {
             self.isPaused = false
             guard !self.isClosed else { return }
             answer()
             self.resume()
         }
-        prober.refresh(places, refreshed)
     }
 
     /// The shard that has opened a session; `nil` for one of another cluster.
@@ -297,7 +301,9 @@ extension RespConnection {
                 own: node, network: node.host.network(of: self.localAddress))
             // The news of a move may come just before that of its shard, and libraries raise at a gap.
             guard text.hasAllRanges || self.isGathering || self.loop.eventLoop.now >= end else {
-                return self.describeCluster(node, until: end, fill)
+                return self.pause(until: self.loop.eventLoop.scheduleTask(in: .milliseconds(10)) {}.futureResult) {
+                    self.describeCluster(node, until: end, fill)
+                }
             }
             self.reply { fill(text, &$0) }
         }

@@ -186,7 +186,7 @@ struct MoveRun: ParsableArguments {
             let words: [Substring]
             do { words = try link.ask("moving \(ticket)").split(separator: " ") } catch {
                 guard !Interruption.isPending else { continue }
-                guard (try? link.hostStatus()) == nil else { throw error }
+                guard (try? link.ask("shards")) == nil else { throw error }
                 throw CLIError(
                     "the host has stopped answering, and each range is whole in one shard; another host may finish the move: run the command again, at any host"
                 )
