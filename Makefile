@@ -169,7 +169,7 @@ tuning-test: simulator library test-setup
 # A script that fails with any part of a pipe (pipefail) must not end one with grep -q: the program before it may still write when that has found
 # its word, and then fails. It reads from the program instead: grep -q WORD <(PROGRAM).
 lint: test-setup
-	pyflakes3 $(TYPED_PYTHON) Tests/EndToEnd/sites.py
+	pyflakes3 $(TYPED_PYTHON) Tests/EndToEnd/sites.py Tests/Chaos/changes.py
 	mypy --strict --scripts-are-modules --cache-dir .build/mypy $(TYPED_PYTHON)
 	swift format lint --strict --recursive Package.swift Sources Tools Tests Examples Benchmarks
 	Tests/lint-rust

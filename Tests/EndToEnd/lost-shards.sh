@@ -32,7 +32,7 @@ say "lost-shards: a lost shard without ranges hinders no move and no backup"
 
 kill_it 1
 # Host 0 may be the only keeper by now.
-"$TRIREME" host recover --data 0 >recover.log 2>&1 || grep -q 'keepers answers' recover.log || die "$(cat recover.log)"
+"$TRIREME" host recover --data 0 >recover.log 2>&1 || [[ $(cat recover.log) == *'keepers answers'* ]] || die "$(cat recover.log)"
 refuses 'shard 0 has ranges and does not answer' "$TRIREME" shard list --data 0
 refuses 'shard 2 does not answer either' "$TRIREME" shard remove 0 --accept-loss --data 0
 says '8,191 ranges are lost: 0-4,6-8191' "$TRIREME" shard remove 0 2 --accept-loss --data 0

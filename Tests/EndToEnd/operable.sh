@@ -171,7 +171,7 @@ lost_shard() {
 
 # Only among the slow stages.
 changing_shards() {
-    cluster changing "$SHARDS"
+    cluster changing "$SHARDS, \"allowSingleCopy\": true"
     start_all "$TYPED" changing --format
     timeout 300 python3 "$ROOT/Tests/Python/changing_shards.py" "$(port 0)" "$TRIREME" changing-1 2>python.log || die "operable: $(cat python.log)"
     kill_all changing
