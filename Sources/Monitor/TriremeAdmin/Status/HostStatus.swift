@@ -113,7 +113,7 @@ package struct ShardStatus: Decodable, Sendable {
         ShardStatus(shard: shard, ranges: ranges, state: .ended, summary: "does not run: \(failure)")
     }
 
-    /// No client needs such a shard, and this host cannot mend it.
+    /// No client needs such a shard, and this host cannot repair it.
     fileprivate var isEmptyAndCutOff: Bool {
         ranges == "none" && state == .notReady && 2 * (membersHeard ?? 1) <= members ?? 0
     }

@@ -116,11 +116,11 @@ struct ServedReplica: Sendable {
         supervisor.ends(failure: nil)
         if let shard { shard.ports.noteEnd(ofShard: shard.id, hasLeft: supervisor.isDismissed) }
         // A transaction may wait 5 s for its locks.
-        let patience = supervisor.isDismissed ? 6_000 : 2_000
+        let timeout = supervisor.isDismissed ? 6_000 : 2_000
         blocking { () async -> Void in
             await host.letGo(milliseconds: 1_000)
             // On a busy machine a client may stall for a while between an answer and its next command.
-            await server?.retire(idleMilliseconds: 250, milliseconds: patience)
+            await server?.retire(idleMilliseconds: 250, milliseconds: timeout)
         }
     }
 
