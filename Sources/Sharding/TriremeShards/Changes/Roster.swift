@@ -108,11 +108,11 @@ final class Roster: Sendable {
     }
 
     private func moveDuties(in directory: Directory, inChargeOf shards: [Int]) -> [Duty] {
-        let (attended, ended) = state.withLock { ($0.attended, $0.ended) }
-        return directory.records.moves.compactMap { move in
-            guard !ended.contains(move.id) else { return .dropMove(id: move.id) }
+        directory.records.moves.compactMap { move in
+            let (isAttended, hasEnded) = state.withLock { ($0.attended.contains(move.id), $0.ended.contains(move.id)) }
+            guard !hasEnded else { return .dropMove(id: move.id) }
             let isOrphan = directory.records.hosts[move.runner] == nil || base.network.health(of: move.runner) == .dead
-            let isOwn = move.runner == base.id ? !attended.contains(move.id) : isOrphan && shards.contains(move.target)
+            let isOwn = move.runner == base.id ? !isAttended : isOrphan && shards.contains(move.target)
             return isOwn ? .move(id: move.id) : nil
         }
     }
