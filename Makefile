@@ -11,9 +11,9 @@ SEEDS ?= 200
 # Scripts with type annotations: every new one belongs here.
 TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/compare/encryption Benchmarks/compare/remote Benchmarks/compare/paired.py Benchmarks/compare/instructions Benchmarks/compare/turns Benchmarks/compare/slowed.py Benchmarks/compare/counts Benchmarks/compare/curve Benchmarks/compare/compression $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
 TYPED_PYTHON += Tests/EndToEnd/pipeline.py Tests/EndToEnd/redis-cluster.py Tests/EndToEnd/greedy.py Tests/EndToEnd/redis-moves.py
-TYPED_PYTHON += Tools/unicode-tables.py Tests/links-in-docs.py Tests/layers.py Tests/formats.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
+TYPED_PYTHON += Tools/unicode-tables.py Tests/links-in-docs.py Tests/capabilities.py Tests/layers.py Tests/formats.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
 TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py namespaces.py follow.py moves.py large_moves.py switched.py conditions.py) Tests/EndToEnd/switch.py Tests/Chaos/shards.py Tests/Chaos/transfers.py
-TYPED_PYTHON += $(wildcard Benchmarks/peers/*.py Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py Packaging/*.py)
+TYPED_PYTHON += $(wildcard Benchmarks/peers/*.py Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py Tests/Proof/*.py Packaging/*.py)
 SHELL_SCRIPTS = $$(Tests/files -z | xargs -0 grep -lsE '^\#!.*bash') $$(Tests/files '*.sh')
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing
@@ -174,7 +174,7 @@ lint: test-setup
 	swift format lint --strict --recursive Package.swift Sources Tools Tests Examples Benchmarks
 	Tests/lint-rust
 	clang++ -std=c++20 -fsyntax-only -Wall -Wextra -Wconversion -Wshadow -Wpedantic -Werror -I Sources/Bindings/CTriremeAPI/include -I Clients/Cpp \
-	  Examples/Cpp/*.cpp Tests/Cpp/*.cpp Benchmarks/c/*.cpp
+	  Examples/Cpp/*.cpp Examples/OrderBook/Cpp/*.cpp $(filter-out %/warnings.cpp,$(wildcard Tests/Cpp/*.cpp)) Benchmarks/c/*.cpp
 	Tests/core-view.py
 	Tests/layers.py
 	Tests/formats.py
@@ -184,7 +184,7 @@ lint: test-setup
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
 	  -I Sources/Engine/CTrireme/include -I Sources/Engine/CTrireme Sources/Engine/CTrireme Tests/CTriremeTests
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
-	  -I Sources/Bindings/CTriremeAPI/include Sources/Bindings/CTriremeAPI Examples/C Tests/CInterface Benchmarks/c Tools/library-fork.c \
+	  -I Sources/Bindings/CTriremeAPI/include Sources/Bindings Examples/C Tests/CInterface Benchmarks/c Tools/*.c \
 	  Sources/Remote/CTriremeSockets Sources/Security/CTriremeCrypto Benchmarks/compare/tcp-round-trip.c Benchmarks/peers
 
 # The API reference, in .build/reference. It says how to view it.
@@ -195,6 +195,7 @@ docs: test-setup
 docs-check: simulator test-setup
 	Tests/links-in-docs.py
 	Tests/names-in-docs.py
+	Tests/capabilities.py
 
 # Writes the two generated tables of docs/internals again.
 tables: simulator

@@ -141,13 +141,17 @@ let keyValue = layer(
         "TriremeRESP", "CTrireme", "Trireme", "TriremeAccess", "TriremeClient", "TriremeKeyValue", "TriremeRuntime",
         logging, nioSSL, nio("NIOCore"), nio("NIOPosix"), nio("NIOTLS")))
 
-/// libtrireme.so and its header.
+/// libtrireme.so, libtrireme-testing.so and their headers.
 let bindings = layer(
     "Sources/Bindings",
     module(
-        "TriremeCAPI", "CTriremeAPI", "Trireme", "TriremeClient", "TriremeClientProtocol", "TriremeExecution",
+        "TriremeCAPI", "CCallbackGate", "COlderGlibc", "CTriremeAPI", "Trireme", "TriremeClient",
+        "TriremeClientProtocol", "TriremeExecution",
         "TriremeRuntime", "TriremeServer", "TriremeShards", admin, logging),
-    .target(name: "CTriremeAPI"))
+    module("TriremeCTesting", "CTriremeAPI", "Trireme", "TriremeCAPI", "TriremeTesting"),
+    .target(name: "CTriremeAPI"),
+    .target(name: "CCallbackGate"),
+    .target(name: "COlderGlibc"))
 
 /// The simulator, and the kit that runs a service in it.
 let testKit = layer(
@@ -164,7 +168,8 @@ let testKit = layer(
 let programs = layer(
     "Sources/Programs",
     executable(
-        "TriremeCLI", "CAllocations", "CTrireme", "Trireme", "TriremeBench", "TriremeBenchCommand", "TriremeBenchSuite",
+        "TriremeCLI", "CAllocations", "COlderGlibc", "CTrireme", "Trireme", "TriremeBench", "TriremeBenchCommand",
+        "TriremeBenchSuite",
         "TriremeCLISupport", "TriremeCommands", "TriremePlacement", "TriremeReports", "TriremeRuntime", "TriremeShards",
         "TriremeTerminal", "TriremeTuning",
         arguments),
@@ -199,7 +204,8 @@ let programs = layer(
 let tools = layer(
     "Tools",
     executable(
-        "TriremeSimulatorCLI", "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore", "TriremeExplorer",
+        "TriremeSimulatorCLI", "COlderGlibc", "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore",
+        "TriremeExplorer",
         "TriremeRuntime", "TriremeSimulator", "TriremeTerminal", "TriremeTesting", arguments),
     module("TriremeExplorer", "TriremeCore"),
     module(
@@ -283,8 +289,9 @@ let package = Package(
         .executable(name: "trireme-bench", targets: ["TriremeBenchCLI"]),
         .executable(name: "trireme-simulator", targets: ["TriremeSimulatorCLI"]),
         .library(name: "TriremeHotPaths", targets: ["TriremeHotPaths"]),
-        // Tools/link-library makes libtrireme.so of this product's objects.
+        // Tools/link-library makes libtrireme.so and libtrireme-testing.so of these products' objects.
         .library(name: "TriremeInterface", type: .static, targets: ["TriremeCAPI"]),
+        .library(name: "TriremeTestingInterface", type: .static, targets: ["TriremeCTesting"]),
     ],
     traits: [
         .trait(name: "Metrics", description: "TriremeMetrics, which hands a replica's counters to swift-metrics."),

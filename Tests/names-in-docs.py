@@ -27,9 +27,9 @@ FOREIGN = set("""
     Bool Dictionary Double Hasher Sendable Set String hashValue public
     Array Character ClosedRange ContiguousArray Date Duration Float InlineArray Int Int8 Never Optional Range Substring UInt UInt128 UInt32 UInt64 Void indirect nil
     CPUAffinity LimitNOFILE
-    TreeDictionary
+    TreeDictionary assert
     TypeError ValueError datetime str
-    defer dmesg docker eth0 eth1 irqbalance ldconfig libnuma1 podman smartctl tc uuidgen
+    defer dmesg docker eth0 eth1 irqbalance ldconfig podman smartctl tc uuidgen
 """.split())
 
 SYMBOL = re.compile(r"\.?([A-Za-z_]\w*(?:\.[A-Za-z_]\w*)*)(?:\(.*\))?")
@@ -161,11 +161,13 @@ class Declarations(Symbols):
             # Tests spell wrong names on purpose. The core's test cluster holds the commands of transcripts.
             if not path.startswith("Tests/") or path.startswith("Tests/TriremeCoreTests/Cluster/"):
                 self.names.update(string for string in strings if SYMBOL.fullmatch(string))
-        for path in tracked("*.c", "*.h"):
+        for path in tracked("*.c", "*.h", "Clients/Cpp/*.hpp"):
             # Every identifier counts: C declares what it uses, if only in a header of the system.
             self.names.update(re.findall(r"\w+", re.sub(r'//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"', " ", read(path), flags=re.S)))
-        for path in tracked("Clients/Python/trireme/*.py"):
+        for path in tracked("Clients/Python/trireme/*.py", "Tests/Proof/specification.py"):
             self.add_python(ast.parse(read(path)), "")
+        for path in tracked("Clients/Rust/src/*.rs"):
+            self.names.update(re.findall(r"\bpub (?:struct|enum|trait|fn) (\w+)", read(path)))
         for path in tracked("*.rules.yml"):
             self.names.update(re.findall(r"- alert: (\w+)", read(path)))
         # Another test keeps this page equal to the list of counters.

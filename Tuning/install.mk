@@ -21,6 +21,7 @@ install: install-check $(STATIC_BINARY)
 
 library: setup
 	Tools/swift build -c $(BUILD) --product TriremeInterface
+	Tools/swift build -c $(BUILD) --product TriremeTestingInterface
 	Tools/link-library .build/$(BUILD) .build/$(BUILD)/libtrireme.so
 
 install-library: install-check library
@@ -41,13 +42,13 @@ install-check:
 install-test: $(STATIC_BINARY)
 	Tests/Install/run
 
-# The linker takes liburing, libnuma and liblz4 from the first folder that has them, and this one has no shared ones. LZ4 is linked by the name of its
+# The linker takes liburing and liblz4 from the first folder that has them, and this one has no shared ones. LZ4 is linked by the name of its
 # shared library, so its archive takes that name. Function names stay in the
 # binary: crash reports and profilers show them. trireme is written last, so it is up to date only if trireme-simulator and the library are too.
 $(STATIC_BINARY): Package.swift $(shell find Sources Tools -type f)
 	@./run install bench
 	@mkdir -p $(STATIC_BUILD)/lib
-	@for library in uring numa lz4; do \
+	@for library in uring lz4; do \
 		file=$$(clang -print-file-name=lib$$library.a); \
 		if [ -e "$$file" ]; then ln -sf "$$file" $(STATIC_BUILD)/lib/$$([ $$library != lz4 ] || echo liblz4.so.1); \
 		else echo "install: there is no lib$$library.a here, so hosts will need the shared lib$$library"; fi; \
@@ -55,6 +56,7 @@ $(STATIC_BINARY): Package.swift $(shell find Sources Tools -type f)
 	Tools/swift build $(STATIC_OPTIONS) --product trireme
 	Tools/swift build $(STATIC_OPTIONS) --product trireme-simulator
 	Tools/swift build $(STATIC_OPTIONS) --product TriremeInterface
+	Tools/swift build $(STATIC_OPTIONS) --product TriremeTestingInterface
 	Tools/link-library $(STATIC_BUILD)/release $(STATIC_BUILD)/libtrireme.so
 	strip --strip-debug -o $@-simulator $(STATIC_BUILD)/release/trireme-simulator
 	strip --strip-debug -o $@ $(STATIC_BUILD)/release/trireme

@@ -15,7 +15,7 @@ TO=$DESTDIR$PREFIX
 # What is applied only when an operator says so lies here; systemd finds the unit and its user by itself.
 SHARE=$TO/share/trireme
 UNITS=(trireme@.service trireme-bench@.service)
-SONAME=libtrireme.so.1
+LIBRARIES=(trireme trireme-testing)
 
 say() { echo "install: $*"; }
 die() {
@@ -28,8 +28,15 @@ shared() { (cd "$TUNING" && find irq.md limits.d needrestart profiles prometheus
 development() {
     local file root=$TUNING/..
     for file in "$root"/Sources/Bindings/CTriremeAPI/include/*.h "$root"/Clients/Cpp/*.hpp; do echo "include/${file##*/} $file"; done
+    for file in "$root"/Clients/Cpp/trireme/*.hpp; do echo "include/trireme/${file##*/} $file"; done
     for file in "$root"/Clients/Cpp/*.cmake; do echo "lib/cmake/Trireme/${file##*/} $file"; done
     for file in "$root"/Clients/Rust/{Cargo.toml,build.rs,src/*.rs}; do echo "share/trireme/rust/${file#"$root"/Clients/Rust/} $file"; done
+}
+
+# The manual and the examples. They keep their paths, so the links between them work.
+documents() {
+    (cd "$TUNING/.." && find README.md CHANGELOG.md SECURITY.md Benchmarks/{Results.md,*.svg} docs Examples \
+        \( -name '.*' -o -name build -o -name target -o -name data -o -name Cargo.lock -o -name Package.resolved \) -prune -o -type f -print)
 }
 
 check() {
@@ -38,7 +45,7 @@ check() {
         || die "PREFIX is \"$PREFIX\"; a path from / on is needed, of letters, digits and . _ + - only, such as /opt/trireme"
     local part folder how="run \`sudo make uninstall\`"
     [ "$1" = uninstall ] || how="run \`make static\` and then \`sudo make install\`, or choose a PREFIX of your own"
-    for part in bin include lib lib/cmake/Trireme lib/pkgconfig lib/systemd/system lib/sysusers.d share/trireme; do
+    for part in bin include lib lib/cmake/Trireme lib/pkgconfig lib/systemd/system lib/sysusers.d share/doc/trireme share/trireme; do
         folder=$TO/$part
         until [ -e "$folder" ]; do folder=$(dirname "$folder"); done
         [ -d "$folder" ] || die "$folder is a file where a folder is needed: choose another PREFIX or DESTDIR"
@@ -50,23 +57,26 @@ check() {
 refresh_loader() { [ -n "$DESTDIR" ] || [[ ! ${PREFIX%/} =~ ^/usr(/local)?$ ]] || [ "$(id -u)" != 0 ] || ldconfig; }
 
 install_library() {
-    local version file source
+    local version file source name
     version=$(sed -n 's/.*static let text = "\(.*\)"/\1/p' "$TUNING/../Sources/Base/TriremeConfiguration/TriremeVersion.swift")
-    install -D -m 644 "$1" "$TO/lib/$SONAME"
-    ln -sfn $SONAME "$TO/lib/libtrireme.so"
+    install -D -m 644 "$1" "$TO/lib/libtrireme.so.1"
+    install -m 644 "$(dirname "$1")/libtrireme-testing.so" "$TO/lib/libtrireme-testing.so.1"
     while read -r file source; do install -D -m 644 "$source" "$TO/$file"; done < <(development)
     sed -i "s/@VERSION@/$version/" "$TO/lib/cmake/Trireme/TriremeConfigVersion.cmake"
-    install -D -m 644 /dev/stdin "$TO/lib/pkgconfig/trireme.pc" <<END
+    for name in "${LIBRARIES[@]}"; do
+        ln -sfn "lib$name.so.1" "$TO/lib/lib$name.so"
+        install -D -m 644 /dev/stdin "$TO/lib/pkgconfig/$name.pc" <<END
 prefix=${PREFIX%/}
 libdir=\${prefix}/lib
 includedir=\${prefix}/include
 
-Name: trireme
+Name: $name
 Description: State machine replication
 Version: $version
-Libs: -L\${libdir} -ltrireme
+Libs: -L\${libdir} -l$name
 Cflags: -I\${includedir}
 END
+    done
     refresh_loader
     say "the C library is in $TO/lib; docs/coding/c.md says how to use it"
 }
@@ -81,6 +91,7 @@ install_files() {
         sed -i "s|^ExecStart=/usr/bin/trireme |ExecStart=${PREFIX%/}/bin/trireme |" "$TO/lib/systemd/system/$file"
     done
     while read -r file; do install -D -m 644 "$TUNING/$file" "$SHARE/$file"; done < <(shared)
+    while read -r file; do install -D -m 644 "$TUNING/../$file" "$TO/share/doc/trireme/$file"; done < <(documents)
     say "trireme is in $TO/bin, settings for the host in $SHARE; docs/operating/install.md says how to go on"
     [ ! -d "$DESTDIR/etc/needrestart/conf.d" ] || say "needrestart would restart replicas: copy $SHARE/needrestart/trireme.conf to /etc/needrestart/conf.d"
     case ${PREFIX%/} in
@@ -93,14 +104,14 @@ install_files() {
 uninstall_files() {
     local file
     rm -f "$TO/bin/trireme" "$TO/bin/trireme-simulator" "$TO/lib/sysusers.d/trireme.conf"
-    rm -f "$TO/lib/$SONAME" "$TO/lib/libtrireme.so" "$TO/lib/pkgconfig/trireme.pc"
+    for file in "${LIBRARIES[@]}"; do rm -f "$TO/lib/lib$file.so"{,.1} "$TO/lib/pkgconfig/$file.pc"; done
+    while read -r file; do rm -f "$TO/share/doc/trireme/$file"; done < <(documents)
     while read -r file _; do rm -f "$TO/$file"; done < <(development)
-    [ ! -d "$TO/lib/cmake/Trireme" ] || rmdir --ignore-fail-on-non-empty "$TO/lib/cmake/Trireme"
     refresh_loader
     for file in "${UNITS[@]}"; do rm -f "$TO/lib/systemd/system/$file"; done
     while read -r file; do rm -f "$SHARE/$file"; done < <(shared)
     # A file that somebody has added stays, and so does its folder.
-    [ ! -d "$SHARE" ] || find "$SHARE" -depth -type d -empty -delete
+    for file in "$SHARE" "$TO"/{include/trireme,lib/cmake/Trireme,share/doc/trireme}; do [ ! -d "$file" ] || find "$file" -depth -type d -empty -delete; done
     say "Trireme's files are gone from $TO"
 }
 

@@ -77,7 +77,8 @@ def main() -> int:
     parser.add_argument("--only", nargs="+", default=names, choices=names, metavar="PART", help=", ".join(names))
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    measure_moves(options.rounds, options.replicas, options.only)
+    if any(case.name in options.only for case in large_moves.CASES):
+        measure_moves(options.rounds, options.replicas, options.only)
     for tag in [large_moves.MOVING, ""] if "idle" in options.only else []:
         with tempfile.TemporaryDirectory(prefix="trireme-moves-", dir="/var/tmp") as folder:
             rates = large_moves.measure_idle(pathlib.Path(folder), tag, options.rounds, options.replicas)

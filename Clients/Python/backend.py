@@ -26,12 +26,12 @@ def _record(name: str, data: bytes) -> str:
     return f"{name},sha256={digest},{len(data)}\n"
 
 
-def write_wheel(directory: str, native: dict[str, bytes]) -> str:
+def write_wheel(directory: str, native: dict[str, bytes], system: str = "linux") -> str:
     """`native` has libraries and their notices by name. With any, the wheel suits only machines like this one."""
     files, info, tag = _files("trireme/*.py", "trireme/py.typed"), f"{NAME}.dist-info", "py3-none-any"
     if native:
         files.update({f"trireme/{name}": data for name, data in native.items()})
-        tag = f"py3-none-linux_{platform.machine()}"
+        tag = f"py3-none-{system}_{platform.machine()}"
     files[f"{info}/METADATA"] = METADATA
     files[f"{info}/WHEEL"] = f"Wheel-Version: 1.0\nGenerator: trireme\nRoot-Is-Purelib: {str(not native).lower()}\nTag: {tag}\n".encode()
     files[f"{info}/RECORD"] = ("".join(_record(*file) for file in files.items()) + f"{info}/RECORD,,\n").encode()

@@ -49,6 +49,9 @@ static void misbehave(const trireme_batch *batch, uint32_t i, trireme_effects *e
     TRY(trireme_emit(effects, i, "x", SIZE_MAX / 2, &why), "at most");
     TRY(trireme_answers_expire(effects, 1, &why), "during query");
     TRY(trireme_refuse_read(effects, i, &why), "during query");
+    TRY(trireme_user_of(effects, batch->count, &(trireme_bytes){0}, &why), "the batch has");
+    trireme_bytes user = {"x", 1};
+    CHECK(trireme_is_in_callback() && trireme_user_of(effects, i, &user, NULL) == TRIREME_OK && user.length == 0);
     TRY(trireme_write(NULL, "x", 1, &why), "writer is NULL");
     reply_word(effects, i, accepted);
     CHECK(trireme_reply(effects, i, "x", 1, &why) == TRIREME_INVALID_ARGUMENT && strstr(why.message, "has a reply already"));

@@ -14,12 +14,12 @@ static const struct { const char *name; void (*run)(void); } tests[] = {
     {"values", test_values}, {"wrong-options", test_wrong_options}, {"attached-client", test_attached_client},
     {"sessions-and-timers", test_sessions_and_timers}, {"partitions", test_partitions}, {"snapshots", test_snapshots},
     {"holds", test_holds}, {"closing", test_closing}, {"members", test_members},
-    {"agent", test_agent},
+    {"agent", test_agent}, {"operations", test_operations}, {"remote-hold", test_remote_hold},
     {"remote-client", test_remote_client}, {"failover", test_failover}, {"shards", test_shards}, {"one-shard", test_one_shard},
     {"ended-shard", test_ended_shard}, {"backup", test_backup}, {"recover", test_recover}, {"resync", test_resync},
     {"schema", test_schema},
     // These come last, since the admin page makes the process ignore SIGPIPE.
-    {"admin", test_admin}, {"host-admin", test_host_admin},
+    {"admin-descriptors", test_admin_descriptors}, {"admin", test_admin}, {"host-admin", test_host_admin},
 };
 
 // The shell may have started this program with some signals ignored, but SIGPIPE is reset below.

@@ -119,17 +119,10 @@ TEST(host, the_main_thread_pins_and_unpins) {
     CHECK_EQUAL(CPU_COUNT(&mask), count);
 }
 
-TEST(host, nodes_are_known) {
-    CHECK(trm_node_count() >= 1);
-    int cpus[1024], count = trm_cpu_list(cpus, 1024);
-    for (int i = 0; i < count; i++) CHECK(trm_cpu_node(cpus[i]) >= 0);
-    CHECK_EQUAL(trm_cpu_node(-1), 0);
-}
-
 TEST(host, a_region_is_aligned_zeroed_present_and_given_back) {
     const size_t asked = (8u << 20) + 5;
     uint64_t before = trm_resident_bytes();
-    trm_region_options options = {.node = trm_cpu_node(trm_current_cpu())};
+    trm_region_options options = {.node = 0};
     trm_region region;
     REQUIRE(trm_region_map(asked, &options, &region) == 0);
     CHECK_EQUAL((uintptr_t)region.base % (2u << 20), 0);

@@ -8,7 +8,7 @@ SHIM_DIRECTORY := .build/shim
 SHIM_SOURCES := $(wildcard Sources/Engine/CTrireme/*.c) $(wildcard Tests/CTriremeTests/*.c)
 SHIM_INPUTS := $(SHIM_SOURCES) $(wildcard Sources/Engine/CTrireme/*.h Sources/Engine/CTrireme/include/*.h Tests/CTriremeTests/*.h)
 SHIM_FLAGS := -std=gnu11 -O2 -g -Wall -Wextra -Werror -ISources/Engine/CTrireme/include -ISources/Engine/CTrireme -ITests/CTriremeTests
-SHIM_LIBRARIES := -luring -lnuma -lpthread
+SHIM_LIBRARIES := -luring -lpthread
 
 # Every call to the kernel names its site (Sources/Engine/CTrireme/faults_sites.h), so that the tests can make it fail.
 SHIM_SYSTEM_CALLS := open|openat|mmap|pread|pwrite|read|write|fsync|fdatasync|ftruncate|fallocate|fstat|statfs|statvfs|flock|fcntl|socket|recvmsg|setsockopt|getsockopt|getsockname|bind|connect|ioctl|getifaddrs|setns|eventfd|madvise|pthread_create|io_uring_queue_init_params|io_uring_register_[a-z_]+|io_uring_get_probe_ring|io_uring_enter2?

@@ -51,6 +51,13 @@ class Client(threading.Thread):
     def transaction(self, keys):
         return self.count(self.node.pipeline(transaction=True), keys)
 
+    def watching(self, keys):
+        with self.node.pipeline(transaction=True) as pipeline:
+            pipeline.watch(*keys)
+            time.sleep(0.1)
+            pipeline.multi()
+            return self.count(pipeline, keys)
+
     def newcomer(self, keys):
         time.sleep(0.2)
         self.cluster.disconnect_connection_pools()
@@ -159,7 +166,7 @@ def found(network):
 def work(operator, options):
     found(operator.network)
     stop, end = threading.Event(), time.monotonic() + options.seconds
-    clients = [Client(way, library, stop, operator.draw.random()) for way in ("single", "pipelined", "transaction", "newcomer") for library in LIBRARIES]
+    clients = [Client(way, library, stop, operator.draw.random()) for way in ("single", "pipelined", "transaction", "watching", "newcomer") for library in LIBRARIES]
     for client in clients:
         client.start()
     while not stop.is_set():

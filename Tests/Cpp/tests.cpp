@@ -15,7 +15,7 @@ using trireme::bytes_of, trireme::errc, trireme::text_of;
 std::string directory;
 int port;
 std::atomic<int> alive, pieces;
-std::atomic<bool> snapshot_throws, restore_throws;
+std::atomic<bool> stalls, snapshot_throws, restore_throws;
 
 template <class Error = trireme::error> bool fails(errc code, auto body) {
     try {
@@ -39,6 +39,7 @@ struct journal {
 
     void apply(trireme::bytes data, trireme::command &command) {
         if (text_of(data) == "throw") throw std::logic_error("a poisoned command");
+        stalls.wait(true);
         if (text_of(data) == "silent") return;
         if (text_of(data) == "alarm") return void(alarm = command.time_us() + 1000);
         command.reply(text += text_of(data));
@@ -156,9 +157,45 @@ void backups() {
     CHECK(text_of(replica->attach().ask({})) == "kept");
 }
 
+void sessions_and_timeouts() {
+    trireme::replica replica(alone("sessions", R"(, "execution": "split")"), make_journal);
+    await(replica);
+    auto client = replica.attach();
+    auto session = client.open_session();
+    for (int copy = 0; copy < 2; copy++) CHECK(text_of(client.execute(bytes_of("a"), {.session = session})) == "a");
+    stalls = true;
+    trireme::command_terms second{.session = session, .number = 1};
+    CHECK(fails<trireme::outcome_unknown>(errc::outcome_unknown, [&] { client.execute(bytes_of("b"), second, trireme::timeout(5)); }));
+    stalls = false, stalls.notify_all();
+    // The late reply is not taken for that of another command.
+    CHECK(text_of(client.execute(bytes_of("c"))) == "abc" && text_of(client.execute(bytes_of("b"), second)) == "ab");
+    client.close_session(session);
+    CHECK(fails(errc::session_ended, [&] { client.execute(bytes_of("d"), {.session = session, .number = 2}); }));
+}
+
+void holds_and_members() {
+    trireme::replica replica(alone("holds"), make_journal);
+    await(replica);
+    replica.set_hold("audit", {}, 1 << 20);
+    replica.attach().execute(bytes_of("a"));
+    CHECK(replica.snapshot() > 0 && fails(errc::invalid_configuration, [&] { replica.reload_keys(); }));
+    auto [oldest, newest] = replica.feed_bounds();
+    trireme::remote_hold({.addresses = "127.0.0.1:" + std::to_string(replica.listen("127.0.0.1:0"))}, "audit", 1 << 20).keep(newest);
+    CHECK(oldest < newest && replica.holds().at(0).position == newest);
+    replica.release_hold("audit");
+    CHECK(replica.holds().empty());
+
+    auto status = replica.status();
+    CHECK(replica.change_members({.kind = TRIREME_ADD_MEMBER, .role = TRIREME_LEARNER, .address = "127.0.0.1", .force = true}) == 1);
+    while (status.members != 2) status = replica.await_status(status);
+    CHECK(replica.members().at(1).role == TRIREME_LEARNER && !replica.is_ok_to_stop(0));
+}
+
 struct partitioned : journal {
     using journal::journal;
-    static uint64_t route(trireme::bytes data, bool) { return data.size(); }
+    static uint64_t route(trireme::bytes data, bool) { return text_of(data) == "all" ? trireme::all_partitions : data.size(); }
+    static void apply_all(std::span<partitioned *const> all, trireme::bytes, trireme::command &) { all[0]->text.swap(all[1]->text); }
+    static void answer_all(std::span<const partitioned *const> all, trireme::bytes, trireme::query &query) { query.reply(all[0]->text + all[1]->text); }
 };
 
 void hosts_and_partitions() {
@@ -171,6 +208,8 @@ void hosts_and_partitions() {
     CHECK(text_of(client.execute(bytes_of("x"), {.key = bytes_of("a")})) == "1x");
     CHECK(text_of(client.execute(bytes_of("yy"), {.key = bytes_of("a")})) == "1yy");
     CHECK(text_of(client.execute(bytes_of("z"), {.key = bytes_of("b")})) == "z");
+    client.execute(bytes_of("all"), {.key = bytes_of("a")});
+    CHECK(text_of(client.ask(bytes_of("all"), {.key = bytes_of("a")})) == "1x1yy");
     CHECK(fails(errc::invalid_argument, [&] { host.shard(2); }));
 }
 
@@ -192,6 +231,8 @@ int main(int argc, char **argv) {
     requests_and_events();
     an_agent_ends_when_it_throws();
     backups();
+    sessions_and_timeouts();
+    holds_and_members();
     hosts_and_partitions();
     CHECK(alive == 0);
     // One request to stop that comes twice does not end the process.

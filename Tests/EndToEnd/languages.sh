@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # Services in C, C++ and Rust, and clients in Python, all built outside the checkout against the installed library.
-#   Tests/EndToEnd/languages.sh [PART]...   c, cpp, rust, gateway, header, crate, sanitizer, clients, access, switched-off; by default all
+#   Tests/EndToEnd/languages.sh [PART]...   by default c, cpp, rust, gateway, header, traps, crate, sanitizer, clients, access and switched-off;
+#                                           make test-long runs kit, book and gevent
 # INSTALLED=PREFIX tests the library there, instead of installing one. NO_NAMESPACES=1 switches a host off with SIGSTOP, as without root.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 HERE=$(cd "$(dirname "$0")" && pwd)
-[ $# != 0 ] || set -- c cpp rust gateway header crate sanitizer clients access switched-off
+[ $# != 0 ] || set -- c cpp rust gateway header traps crate sanitizer clients access switched-off
 PATH=$PATH:${CARGO_HOME:-${HOME:-/root}/.cargo}/bin
 cd "$WORK"
 
@@ -108,6 +109,53 @@ header() {
     { (ulimit -c 0 && timeout 180 ./header header.data $((GROUP + 100)) throw 2>header.log) || status=$?; } 2>/dev/null
     [ $status = 134 ] && grep -q '^trireme: apply has thrown: a poisoned command' header.log || die "languages: an exception in apply gave $status"
 }
+traps() {
+    local status=0
+    g++ -std=c++20 -fno-exceptions -Wall -Wextra -Werror "$ROOT/Tests/Cpp/traps.cpp" "${FLAGS[@]}" -o traps >traps.log 2>&1 \
+        || die "languages: trireme.hpp does not build without exceptions"
+    timeout 180 ./traps traps.data $((GROUP + 100)) 2>traps.log || die "languages: a test in traps.cpp has failed"
+    timeout 180 ./traps traps.data $((GROUP + 100)) exit 2>traps.log || die "languages: a state machine ran while exit destroyed its globals"
+    { (ulimit -c 0 && timeout 180 ./traps traps.data $((GROUP + 100)) free 2>traps.log) || status=$?; } 2>/dev/null
+    [ $status = 134 ] && grep -q 'freed in a callback' traps.log || die "languages: freeing a replica in apply gave $status"
+    g++ -std=c++20 -fsyntax-only -isystem "$LIBRARY/include" "$ROOT/Tests/Cpp/warnings.cpp" 2>traps.log || die "languages: warnings.cpp does not build"
+    diff <(grep -n '// warns$' "$ROOT/Tests/Cpp/warnings.cpp" | cut -d: -f1) <(sed -nE 's/.*warnings\.cpp:([0-9]+):[0-9]+: warning.*/\1/p' traps.log | uniq) \
+        || die "languages: the compiler warns of other lines than those that warnings.cpp marks"
+}
+kit() {
+    local flags
+    read -ra flags < <(pkg-config --cflags --libs trireme-testing)
+    { g++ -std=c++20 -Wall -Wextra -Werror -fsanitize=address,undefined "$ROOT/Tests/Cpp/kit.cpp" "${flags[@]}" -o kit && timeout 180 ./kit; } >kit.log 2>&1 \
+        || die "languages: a test in kit.cpp has failed"
+    { (ulimit -c 0 && TRIREME_SEED=7 ./kit abort 2>kit.log) || true; } 2>/dev/null
+    grep -q 'TRIREME_SEED=7' kit.log || die "languages: a simulation that aborts names no seed"
+}
+book() {
+    local id programs=(OrderBook/Cpp/build/book OrderBook/Rust/target/debug/book)
+    cp -r "$ROOT/Examples/OrderBook" .
+    sed -i "s|/usr/share/|$LIBRARY/share/|" OrderBook/Rust/Cargo.toml
+    {
+        (cd OrderBook/Cpp && cmake -B build -DCMAKE_PREFIX_PATH="$LIBRARY" -DCMAKE_CXX_FLAGS="-O2 -Wall -Wextra -Werror" && cmake --build build && build/book-test) \
+            && (cd OrderBook/Rust && cargo test --offline --target-dir target && cargo build --offline --target-dir target)
+    } >book.log 2>&1 || die "languages: an order book fails its tests"
+    ! grep -q trireme-testing <(ldd "${programs[@]}") || die "languages: a service carries the library for tests"
+    cluster book lo ', "operable": true' 127.0.0.1 127.0.0.1 127.0.0.1
+    for id in 0 1 2; do start "${programs[id % 2]}" $id --format; done
+    "${PYTHON[@]}" "$ROOT/Tests/Python/book.py" "${ADDRESSES[@]}" 2>python.log || die "languages: the order books differ"
+    # A backup leaves a snapshot, which the other language then has to restore with the same digest.
+    for id in 0 1; do "$TRIREME" backup --data "$DIR/$id" "$DIR/$id.backup" >book.log 2>&1 || die "languages: book $id writes no backup"; done
+    stop_all
+    for id in 0 1 2; do start "${programs[1 - id % 2]}" $id; done
+    "${PYTHON[@]}" "$ROOT/Tests/Python/book.py" "${ADDRESSES[@]}" 2>python.log || die "languages: the order books differ after they changed places"
+    stop_all
+}
+green() {
+    python3 -m pip --python python/bin/python install --quiet gevent >pip.log 2>&1 || { skip "Python under gevent" "PyPI"; return; }
+    cluster gevent lo ', "allowSingleCopy": true' 127.0.0.1
+    start_all c
+    "${PYTHON[@]}" "$ROOT/Tests/Python/green.py" "${ADDRESSES[0]}" 2>python.log || die "languages: Python hangs or fails under gevent"
+    stop_all
+    say "languages: Python's client works under gevent"
+}
 crate() {
     cp -r "$LIBRARY/share/trireme/rust" crate && cp -r "$ROOT/Clients/Rust/tests" crate && mkdir crate.data
     (cd crate && ulimit -c 0 && BASE_PORT=$((GROUP + 10)) TMPDIR=$WORK/crate.data timeout 300 cargo test --offline --lib --tests) >crate.log 2>&1 \
@@ -173,6 +221,19 @@ for part; do
             header
             say "languages: trireme.hpp passes its tests under the address sanitizer, and an exception in apply aborts"
             ;;
+        traps)
+            traps
+            say "languages: trireme.hpp works without exceptions, in callbacks and at exit, and warns of what it ignores"
+            ;;
+        kit)
+            kit
+            say "languages: the library for tests finds each planted bug"
+            ;;
+        book)
+            book
+            say "languages: the order books in C++ and Rust pass their tests, and share a cluster"
+            ;;
+        gevent) green ;;
         crate)
             crate
             say "languages: the Rust crate passes its $(grep -c '^test .* ok$' crate.log) tests"

@@ -87,7 +87,8 @@ class BlockingTests(Case):
         now = datetime.datetime.now(datetime.timezone.utc)
         self.client.submit(add(1), deadline=600)
         self.client.submit(add(2), deadline=now + datetime.timedelta(minutes=10))
-        for deadline in (0, now - datetime.timedelta(minutes=10)):
+        self.client.submit(add(0), deadline=time.time() + 600)
+        for deadline in (0, now - datetime.timedelta(minutes=10), time.time() - 600):
             with self.fails(trireme.Refused, Code.EXPIRED):
                 self.client.submit(add(4), deadline=deadline)  # type: ignore[arg-type]
         self.assertEqual(self.added(), 3)
@@ -190,6 +191,17 @@ class BlockingTests(Case):
 
         # The journal may let more go between the subscriptions.
         self.assertTrue(any(resumes_at_the_oldest() for _ in range(3)))
+
+    def test_a_hold_keeps_commands_for_a_later_consumer(self) -> None:
+        hold = trireme.Hold(ADDRESS, "audit", bound_bytes=1 << 20, feed=Feed.COMMANDS)
+        self.addCleanup(hold.release)
+        hold.keep(self.before.position)
+        position = self.client.submit(b"first").position
+        self.client.submit(b"second")
+        asyncio.run(trireme.AsyncHold(ADDRESS, "audit", bound_bytes=1 << 20, feed=Feed.COMMANDS).keep(position))
+        self.assertEqual(next(self.client.subscribe(position, feed=Feed.COMMANDS)).value, b"second")
+        with self.fails(trireme.Error, Code.WRONG_CLUSTER):
+            hold.keep(CommandPosition("f" * 32, 1, 0))
 
     def test_the_newest_commands(self) -> None:
         self.client.submit(b"earlier")

@@ -69,7 +69,7 @@ REGULAR: list[Stage] = [
              "recover returning replacing shards moves comparing contained c-library operable container simulator", "processes"),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),
     Stage("lint", "make lint mutants-check", Load.COMPUTES),
-    Stage("docs", "Tests/links-in-docs.py && Tests/names-in-docs.py", Load.COMPUTES, ("build",)),
+    Stage("docs", "Tests/links-in-docs.py && Tests/names-in-docs.py && Tests/capabilities.py", Load.COMPUTES, ("build",)),
     Stage("bench-types", "Tests/small-bench-types", Load.COMPUTES, ("build",)),
     Stage("seeds", ".build/release/trireme simulate --mix all --seed 201 --seeds 10", Load.COMPUTES, ("build",)),
 ]
@@ -83,6 +83,7 @@ LONG: list[Stage] = [
     slow("growing", "Tests/EndToEnd/growing.sh", "build"),
     slow("directory", "Tests/EndToEnd/directory.sh", "build"),
     slow("changes", "Tests/EndToEnd/changes.sh --seed 1; Tests/EndToEnd/operable.sh changing_shards", "build"),
+    slow("order-book", "Tests/EndToEnd/languages.sh kit book gevent", "build"),
     slow("lost-shards", "Tests/EndToEnd/lost-shards.sh", "build"),
     slow("advice", "Tests/EndToEnd/advice.sh", "build"),
     slow("advice-hosts", "Tests/EndToEnd/advice-hosts.sh", "build"),

@@ -18,7 +18,7 @@ struct RespAccessTests {
         let harness = access.harness()
         let names = try client("read", at: harness).ask("COMMAND LIST\r\n").split(separator: "\r\n")
         return try names.filter { $0.first!.isLetter }.map(String.init).sorted().filter { name in
-            let lines = (0...4).map { name + String(repeating: " 1", count: $0) + "\r\n" }
+            let lines = (0...5).map { name + String(repeating: " 1", count: $0) + "\r\n" }
             return try harness.connect().ask(login + lines.joined()).contains(error)
         }
     }

@@ -53,6 +53,24 @@ private func never<Value: Sendable>() async -> Value { await withUnsafeContinuat
         #expect(try cluster.ask("INCR bar") == ":1\r\n")
     }
 
+    @Test func aConnectionGoesToTheNextServerWithItsTransactionAndItsInput() throws {
+        let next = RespHarness(eventLoop: cluster.harness.eventLoop)
+        cluster.client.channel.connect(to: try .init(ipAddress: "192.0.2.1", port: 1), promise: nil)
+        #expect(try cluster.ask("CLIENT SETNAME ada\r\nWATCH hello") == "+OK\r\n+OK\r\n")
+        try cluster.client.send("INCR bar\r\nMULTI\r\nINCRBY bar 5\r\nEX")
+        cluster.harness.loop.pass(to: next.loop)
+        let owed = try cluster.client.ask("EC\r\nCLIENT GETNAME\r\n")
+        #expect(owed == ":1\r\n+OK\r\n+QUEUED\r\n")
+        cluster.harness.loop.close()
+        #expect(try next.sink.execute() == 1 && cluster.client.received() == "*1\r\n:5\r\n$3\r\nada\r\n")
+        #expect(!cluster.client.isClosed && cluster.harness.loop.connectionCounts.open == 0)
+    }
+
+    @Test func aLibraryFindsTheKeyOfASessionsCommandWithoutAsking() throws {
+        #expect(try cluster.ask("COMMAND INFO session.exec").contains("+noscript\r\n:5\r\n:5\r\n:1\r\n"))
+        #expect(try cluster.ask("SESSION.EXEC \(session) 0 0 INCR foo").hasPrefix("-MOVED 12182 "))
+    }
+
     @Test func theMapWaitsForAShardThatAMoveHasNamed() throws {
         move("bar", to: 2)
         try cluster.client.send("CLUSTER INFO\r\n")

@@ -6,7 +6,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 MANIFEST = (ROOT / "Package.swift").read_text()
 # Products only because the benchmarks are a package of their own, and because the C library is linked from one.
-NOT_FOR_SERVICES = {"TriremeHotPaths", "TriremeInterface"}
+NOT_FOR_SERVICES = {"TriremeHotPaths", "TriremeInterface", "TriremeTestingInterface"}
 
 
 def products() -> list[str]:

@@ -6,6 +6,7 @@ from ._asyncio import AsyncClient, AsyncSubscription
 from ._blocking import Client, Subscription
 from ._cursors import Cursor
 from ._errors import BatchError, Code, Error, OutcomeUnknown, Refused, Trimmed
+from ._holds import AsyncHold, Hold
 from ._positions import CommandPosition, FeedPosition
 from ._services import AsyncService, AsyncTypedSubscription, Service, TypedSubscription
 from ._settings import TLS, Settings
@@ -13,7 +14,7 @@ from ._typed import TypedEntry, TypedReply
 from ._values import Entry, Feed, Reply, Start, Strength
 
 __all__ = [
-    "AsyncClient", "AsyncService", "AsyncSubscription", "AsyncTypedSubscription", "BatchError", "Client", "Code", "CommandPosition", "Cursor",
-    "Entry", "Error", "Feed", "FeedPosition", "OutcomeUnknown", "Refused", "Reply", "Service", "Settings", "Start", "Strength",
+    "AsyncClient", "AsyncHold", "AsyncService", "AsyncSubscription", "AsyncTypedSubscription", "BatchError", "Client", "Code", "CommandPosition", "Cursor",
+    "Entry", "Error", "Feed", "FeedPosition", "Hold", "OutcomeUnknown", "Refused", "Reply", "Service", "Settings", "Start", "Strength",
     "Subscription", "TLS", "Trimmed", "TypedEntry", "TypedReply", "TypedSubscription",
 ]

@@ -4,6 +4,7 @@ from __future__ import annotations
 import math
 import os
 import queue
+import selectors
 import threading
 import time
 import weakref
@@ -34,6 +35,8 @@ class _Worker:
         self.connected: queue.SimpleQueue[Error | None] = queue.SimpleQueue()
         self._close_by = math.inf
         self._has_ended = False
+        self._maker = threading.get_native_id()
+        self._selector: selectors.BaseSelector | None = None
         self._thread = threading.Thread(target=self._run, name="trireme", daemon=True)
         self._thread.start()
 
@@ -55,11 +58,18 @@ class _Worker:
 
     def _run(self) -> None:
         try:
+            # Under gevent or eventlet this is no real thread, and a wait in the library would stop all others.
+            if threading.get_native_id() == self._maker:
+                self._selector = selectors.DefaultSelector()
+                self._selector.register(self.driver.handle.descriptor(), selectors.EVENT_READ)
+            has_more = True
             if self._connect():
                 while self._close_by == math.inf or (time.monotonic() < self._close_by and not self.driver.is_idle):
-                    self.driver.step(_TICK_MS)
+                    has_more = self.driver.step(self._wait_ms(has_more))
         finally:
             try:
+                if self._selector:
+                    self._selector.close()
                 self.driver.run_inbox()
                 self.driver.finish(_FAREWELL_SECONDS if self.driver.is_idle else 0)
             finally:
@@ -67,10 +77,19 @@ class _Worker:
                 self.driver.run_inbox()
                 self.connected.put(closed())
 
+    def _wait_ms(self, has_more: bool) -> int:
+        """How long the next call may wait in the library. A green thread waits here instead."""
+        if not self._selector:
+            return _TICK_MS
+        time.sleep(0)
+        if not has_more and not self.driver.inbox:
+            self._selector.select(_TICK_MS / 1000)
+        return 0
+
     def _connect(self) -> bool:
         end = time.monotonic() + self.driver.handle.connect_timeout
         while True:
-            error = self.driver.handle.why_unconnected(_TICK_MS)
+            error = self.driver.handle.why_unconnected(self._wait_ms(False))
             if not error or error.code != Code.UNAVAILABLE or time.monotonic() >= end or self._close_by != math.inf:
                 self.connected.put(error)
                 return error is None

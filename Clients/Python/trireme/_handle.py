@@ -18,7 +18,7 @@ Completion = tuple[int, int, int, int, bytes, int, int, int, int]
 POLL_CAPACITY = 1024
 
 
-def _text(name: str, value: str | os.PathLike[str] | None) -> bytes | None:
+def c_text(name: str, value: str | os.PathLike[str] | None) -> bytes | None:
     if value is None:
         return None
     if not isinstance(value, (str, os.PathLike)):
@@ -49,12 +49,12 @@ def options_of(settings: Settings) -> ConnectOptions:
     return ConnectOptions(
         size=ctypes.sizeof(ConnectOptions),
         outstanding=settings.outstanding,
-        addresses=_text("an address", ",".join(addresses)),
-        user=_text("user", settings.user),
-        secret=_text("secret", settings.secret),
-        tls_authority=_text("authority", tls.authority),
-        tls_certificate=_text("certificate", tls.certificate),
-        tls_private_key=_text("private_key", tls.private_key),
+        addresses=c_text("an address", ",".join(addresses)),
+        user=c_text("user", settings.user),
+        secret=c_text("secret", settings.secret),
+        tls_authority=c_text("authority", tls.authority),
+        tls_certificate=c_text("certificate", tls.certificate),
+        tls_private_key=c_text("private_key", tls.private_key),
         flags=(_library.TLS if settings.tls else 0) | (0 if settings.renews_session else _library.ONE_SESSION)
         | (_library.BY_KEY | _library.FAIL_FAST if settings.by_key else 0),
         session_idle_ms=_milliseconds("session_idle", settings.session_idle),

@@ -1,7 +1,6 @@
 """Finds libtrireme.so, and declares the client's part of trireme.h. The first client loads it, so a process may import and then fork."""
 from __future__ import annotations
 
-import contextlib
 import ctypes
 import functools
 import os
@@ -13,7 +12,6 @@ from ctypes import c_char_p, c_int32, c_size_t, c_uint32, c_uint64, c_void_p
 from ._errors import Code, Error, in_python_words
 
 NAME = "libtrireme.so.1"
-_NUMA = "libnuma.so.1"
 TLS, ONE_SESSION, BY_KEY, FAIL_FAST = 1, 2, 4, 8
 TAGGED = 1
 DEADLINE_IS_TIME, WAIT_FOR_LOCK = 1, 2
@@ -66,15 +64,10 @@ _ARGUMENTS: dict[str, list[type]] = {
     "trireme_poll": [c_void_p, c_void_p, c_size_t, c_int32, c_void_p],
     "trireme_descriptor": [c_void_p, c_void_p],
     "trireme_wake": [c_void_p],
+    "trireme_open_remote_hold": [c_void_p, c_char_p, c_uint32, c_uint64, c_void_p],
+    "trireme_keep_remote_hold": [c_void_p, c_char_p, c_int32],
+    "trireme_release_remote_hold": [c_void_p, c_int32],
 }
-
-
-def _open_numa() -> None:
-    """The library needs it, and many machines lack it. Where both fail, opening the library says so."""
-    for path in (_NUMA, os.path.join(os.path.dirname(__file__), _NUMA)):
-        with contextlib.suppress(OSError):
-            ctypes.CDLL(path)
-            return
 
 
 def _open() -> ctypes.CDLL:
@@ -82,8 +75,6 @@ def _open() -> ctypes.CDLL:
     first_failure: OSError | None = None
     # A wheel of `make packages` has its own.
     own = os.path.join(os.path.dirname(__file__), NAME)
-    if not chosen and os.path.exists(own):
-        _open_numa()
     for path in [chosen] if chosen else [own] if os.path.exists(own) else [NAME, f"{sys.prefix}/lib/{NAME}", f"/usr/local/lib/{NAME}"]:
         try:
             return ctypes.CDLL(path)
@@ -100,7 +91,7 @@ def _load() -> tuple[ctypes.CDLL, int]:
     try:
         for name, arguments in _ARGUMENTS.items():
             getattr(library, name).argtypes = [*arguments, c_void_p]
-        for free in (library.trireme_client_free, library.trireme_schema_free):
+        for free in (library.trireme_client_free, library.trireme_schema_free, library.trireme_remote_hold_free):
             free.argtypes, free.restype = [c_void_p], None
     except AttributeError as failure:
         raise Error(

@@ -16,6 +16,7 @@ Bytes = bytes | bytearray | memoryview
 Key = str | int | Bytes
 Deadline = float | datetime.datetime | None
 _EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
+_YEAR_SECONDS = 365 * 86_400
 
 
 def _frozen(value: Bytes) -> bytes:
@@ -83,6 +84,9 @@ class Request:
             if deadline.utcoffset() is None:
                 raise ValueError(f"the deadline {deadline} has no time zone; give it one, or pass a number of seconds")
             request.deadline_us = max(1, (deadline - _EPOCH) // datetime.timedelta(microseconds=1))
+        elif isinstance(deadline, (int, float)) and abs(deadline - time.time()) < _YEAR_SECONDS:
+            # Nobody means a span of more than 50 years that happens to be today's Unix time.
+            request.deadline_us = int(deadline * 1e6)
         elif deadline is not None:
             request.expiry = time.monotonic() + seconds("deadline", deadline)
         return request

@@ -2,6 +2,8 @@
 from __future__ import annotations
 
 import concurrent.futures
+import functools
+import sys
 import threading
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
@@ -62,14 +64,21 @@ def in_background(work: Callable[[], _Result]) -> concurrent.futures.Future[_Res
     """Ctrl-C and a cancellation cannot end a call of the library. They can end the wait for this thread, and exit does not wait for it."""
     future: concurrent.futures.Future[_Result] = concurrent.futures.Future()
     future.set_running_or_notify_cancel()
+    caller = threading.get_native_id()
+
+    def attempt() -> Callable[[], None]:
+        try:
+            return functools.partial(future.set_result, work())
+        except Exception as error:
+            return functools.partial(future.set_exception, error)
 
     def run() -> None:
-        try:
-            future.set_result(work())
-        except Exception as error:
-            future.set_exception(error)
+        # Under gevent this is no real thread, and the call would stop all others.
+        is_green = threading.get_native_id() == caller and "gevent" in sys.modules
+        settle = sys.modules["gevent"].get_hub().threadpool.apply(attempt) if is_green else attempt()
+        settle()
 
-    threading.Thread(target=run, name="trireme-schema", daemon=True).start()
+    threading.Thread(target=run, name="trireme-call", daemon=True).start()
     return future
 
 

@@ -34,7 +34,8 @@ impl Turn<'_> {
     /// Takes a command or a read, without allocation. Returns false while there is no room: try again in a later call.
     pub fn send(&mut self, request: Request<&[u8]>, tag: u64) -> Result<bool, Error> {
         let client = self.connection.as_ptr();
-        let taken = Connection::taking(|taken, error| match request.kind() {
+        let taken = Connection::taking(|taken, error| match (request.kind().0, request.control) {
+            (_, Some(control)) => unsafe { control.submit(client, tag, taken, error) },
             (true, _) => unsafe { trireme_read(client, &request.raw_query(tag), 1, taken, error) },
             (false, _) => unsafe { trireme_submit(client, &request.raw_command(tag), 1, taken, error) },
         });

@@ -37,6 +37,8 @@ pub(crate) fn of<M: StateMachine>() -> trireme_machine {
         fire: Some(fire::<M>),
         session_ended: Some(session_ended::<M>),
         route: M::ROUTE.map(|_| route::<M> as _),
+        apply_all: M::APPLY_ALL.map(|_| apply_all::<M> as _),
+        query_all: M::ANSWER_ALL.map(|_| query_all::<M> as _),
         ..Default::default()
     }
 }
@@ -53,7 +55,15 @@ pub(crate) fn guarded<T>(body: impl FnOnce() -> T) -> Option<T> {
 /// The state may be half changed, so no reply and no snapshot may leave this process.
 #[inline]
 fn or_abort<T>(body: impl FnOnce() -> T) -> T {
-    guarded(body).unwrap_or_else(|| std::process::abort())
+    catch_unwind(AssertUnwindSafe(body)).unwrap_or_else(|payload| abort_for(&*payload))
+}
+
+/// A test harness holds the panic hook's output back, and the abort would lose that.
+#[cold]
+fn abort_for(payload: &dyn std::any::Any) -> ! {
+    let text = payload.downcast_ref::<String>().map(String::as_str).or_else(|| payload.downcast_ref().copied());
+    let _ = writeln!(std::io::stderr(), "trireme: the state machine has panicked: {}", text.unwrap_or("(no text)"));
+    std::process::abort()
 }
 
 fn status(callback: &str, body: impl FnOnce() -> Result<Progress, Failure>) -> c_int {
@@ -65,7 +75,7 @@ fn status(callback: &str, body: impl FnOnce() -> Result<Progress, Failure>) -> c
     }
 }
 
-unsafe fn machine<'a, M>(state: *const c_void) -> &'a M {
+pub(crate) unsafe fn machine<'a, M>(state: *const c_void) -> &'a M {
     &(*state.cast::<State<M>>()).machine
 }
 unsafe fn machine_mut<'a, M>(state: *mut c_void) -> &'a mut M {
@@ -87,21 +97,56 @@ unsafe extern "C" fn destroy<M>(state: *mut c_void) {
 
 unsafe extern "C" fn apply<M: StateMachine>(state: *mut c_void, batch: *const trireme_batch, effects: *mut trireme_effects) {
     let machine = machine_mut::<M>(state);
+    each_command(batch, effects, |data, command| machine.apply(data, command))
+}
+
+unsafe extern "C" fn apply_all<M: StateMachine>(
+    states: *const *mut c_void,
+    count: u32,
+    batch: *const trireme_batch,
+    effects: *mut trireme_effects,
+) {
+    let mut all: Vec<&mut M> = Vec::with_capacity(count as usize);
+    each_command(batch, effects, |data, command| {
+        // The command before may have reordered the list.
+        all.clear();
+        all.extend((0..count as usize).map(|place| machine_mut::<M>(*states.add(place))));
+        M::APPLY_ALL.map_or((), |apply| apply(&mut all, data, command))
+    })
+}
+
+#[inline(always)]
+unsafe fn each_command(batch: *const trireme_batch, effects: *mut trireme_effects, mut execute: impl FnMut(&[u8], &mut Command)) {
     or_abort(|| {
         for (data, turn) in turns(&*batch, effects) {
             let mut command = Command(turn);
-            machine.apply(data, &mut command);
+            execute(data, &mut command);
             command.0.finish();
         }
     })
 }
 
 unsafe extern "C" fn query<M: StateMachine>(state: *const c_void, batch: *const trireme_batch, effects: *mut trireme_effects) {
+    each_query(batch, effects, |data, query| machine::<M>(state).answer(data, query))
+}
+
+unsafe extern "C" fn query_all<M: StateMachine>(
+    states: *const *const c_void,
+    count: u32,
+    batch: *const trireme_batch,
+    effects: *mut trireme_effects,
+) {
+    let all: Vec<&M> = (0..count as usize).map(|place| machine(*states.add(place))).collect();
+    each_query(batch, effects, |data, query| M::ANSWER_ALL.map_or((), |answer| answer(&all, data, query)))
+}
+
+#[inline(always)]
+unsafe fn each_query(batch: *const trireme_batch, effects: *mut trireme_effects, answer: impl Fn(&[u8], &mut Query)) {
     read_panics::while_reading(|| {
         for (data, turn) in turns(&*batch, effects) {
             let mut query = Query(Turn { wants_reply: true, ..turn });
             guarded(|| {
-                machine::<M>(state).answer(data, &mut query);
+                answer(data, &mut query);
                 query.0.finish();
             });
             query.refuse();
@@ -170,8 +215,9 @@ unsafe extern "C" fn route<M: StateMachine>(
     or_abort(|| {
         for index in 0..count as usize {
             let data = slice((*all.add(index)).data, (*all.add(index)).length);
-            // The highest key would mean all partitions.
-            *keys.add(index) = M::ROUTE.map_or(0, |route| route(data, are_queries != 0)).min(TRIREME_ALL_PARTITIONS - 1);
+            // For a machine that never spans partitions, the highest key is one like any other.
+            let highest = TRIREME_ALL_PARTITIONS - u64::from(M::APPLY_ALL.is_none() && M::ANSWER_ALL.is_none());
+            *keys.add(index) = M::ROUTE.map_or(0, |route| route(data, are_queries != 0)).min(highest);
         }
     })
 }

@@ -1,7 +1,7 @@
 //! The client for tasks and threads. A thread of its own runs a [`Connection`], so its futures need no particular runtime.
 use crate::connection::{ConnectOptions, Connection, Interrupter};
 use crate::error::{Code, Error};
-use crate::handoff::{handoff, lock, Pending, Promise};
+use crate::handoff::{handoff, lock, Pending, Promise, Waiter};
 use crate::position::Position;
 use crate::request::{Request, Strength};
 use std::collections::{HashMap, VecDeque};
@@ -29,6 +29,7 @@ struct Inbox {
 struct Shared {
     inbox: Arc<Mutex<Inbox>>,
     interrupter: Interrupter,
+    waiter: Waiter,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -46,8 +47,9 @@ impl Client {
     /// Takes over a connection that has nothing outstanding.
     pub fn new(connection: Connection) -> Result<Self, Error> {
         let (inbox, interrupter) = (Arc::<Mutex<Inbox>>::default(), connection.interrupter());
+        let waiter = Waiter { is_local: connection.is_local };
         let driver = Driver { connection, inbox: inbox.clone(), unsent: VecDeque::new(), in_flight: HashMap::new(), next_tag: 0 };
-        Ok(Self(Arc::new(Shared { inbox, interrupter, thread: Mutex::new(Some(spawn(|| driver.run())?)) })))
+        Ok(Self(Arc::new(Shared { inbox, interrupter, waiter, thread: Mutex::new(Some(spawn(|| driver.run())?)) })))
     }
 
     /// Executes a command. Dropping the result withdraws it, unless it has left already.
@@ -60,7 +62,7 @@ impl Client {
     }
     /// For a request with a key, a deadline or another strength.
     pub fn send(&self, request: Request<Vec<u8>>) -> Pending<Reply> {
-        let (mut promise, pending) = handoff();
+        let (mut promise, pending) = handoff(self.0.waiter);
         let mut inbox = lock(&self.0.inbox);
         if inbox.is_closed {
             promise.keep(Err(Error::new(Code::Stopped, "the client is closed: make a new one")));
@@ -76,6 +78,9 @@ impl Client {
     /// Refuses new requests of all clones, and blocks until the awaited ones have their outcomes and the session has ended.
     pub fn close(&self) {
         self.0.begin_closing();
+        if !self.0.waiter.may_wait() {
+            return;
+        }
         let thread = lock(&self.0.thread).take();
         // A waker may run a task on the client's own thread.
         if let Some(thread) = thread.filter(|thread| thread.thread().id() != thread::current().id()) {
@@ -113,6 +118,7 @@ struct Driver {
 impl Driver {
     /// While the library has no room, and while closing, nothing else tells of futures that were dropped.
     const TICK: Duration = Duration::from_millis(50);
+    const OFFERED: usize = 512;
 
     fn run(mut self) {
         let mut kept = 0;
@@ -127,7 +133,8 @@ impl Driver {
                 self.unsent.retain(|(_, promise)| promise.is_wanted());
                 kept = self.unsent.len();
             }
-            while self.send() {}
+            let mut offered = Self::OFFERED;
+            while self.send(&mut offered) {}
             kept = kept.min(self.unsent.len());
             if is_closed && self.unsent.is_empty() && !self.in_flight.values().any(Promise::is_wanted) {
                 break;
@@ -140,16 +147,19 @@ impl Driver {
     }
 
     /// Returns whether the library may take more.
-    fn send(&mut self) -> bool {
+    fn send(&mut self, offered: &mut usize) -> bool {
         while matches!(self.unsent.front(), Some((_, promise)) if !promise.is_wanted()) {
             self.unsent.pop_front();
         }
-        let wanted = self.unsent.iter().take(512).take_while(|(_, promise)| promise.is_wanted());
+        let wanted = self.unsent.iter().take(*offered).take_while(|(_, promise)| promise.is_wanted());
         let requests: Vec<_> = wanted.map(|(request, _)| request.borrowed()).zip(self.next_tag..).collect();
         if requests.is_empty() {
             return !self.unsent.is_empty();
         }
-        match self.connection.send(&requests) {
+        let result = self.connection.send(&requests);
+        // A refusal concerns one request, and the next is likely refused too.
+        *offered = if result.is_ok() { Self::OFFERED } else { 1 };
+        match result {
             Ok(taken) => {
                 self.in_flight.extend((self.next_tag..).zip(self.unsent.drain(..taken).map(|(_, promise)| promise)));
                 self.next_tag += taken as u64;

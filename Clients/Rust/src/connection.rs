@@ -140,6 +140,8 @@ impl Interrupter {
 pub struct Connection {
     handle: Arc<Handle>,
     pub(crate) completions: Vec<Completion>,
+    /// Its replica is in this process.
+    pub(crate) is_local: bool,
 }
 // SAFETY: the completions point into the client, which moves with them.
 unsafe impl Send for Connection {}
@@ -150,6 +152,7 @@ impl Connection {
         let mut strings = Strings::default();
         let (raw, timeout) = (options.raw(&mut strings)?, milliseconds(options.timeout.or(Some(Duration::from_secs(10)))));
         Self::make(|client, error| unsafe { trireme_connect(&raw, timeout, client, error) })
+            .map(|made| Self { is_local: false, ..made })
     }
     pub(crate) fn make(call: impl FnOnce(*mut *mut trireme_client, *mut trireme_error) -> c_int) -> Result<Self, Error> {
         let mut client = ptr::null_mut();
@@ -159,15 +162,19 @@ impl Connection {
 
     pub(crate) fn around(client: *mut trireme_client) -> Self {
         let empty = trireme_completion { size: size_of::<trireme_completion>(), ..Default::default() };
-        Self { handle: Arc::new(Handle(client)), completions: (0..512).map(|_| Completion(empty)).collect() }
+        Self { handle: Arc::new(Handle(client)), completions: (0..512).map(|_| Completion(empty)).collect(), is_local: true }
     }
 
     /// Takes requests with their tags from the first on, and never waits. Each taken tag comes back once from [`poll`](Self::poll).
     ///
     /// It returns how many it has taken: poll, and pass the others again. An error is about the first request, and none is taken then.
     pub fn send(&mut self, requests: &[(Request<&[u8]>, u64)]) -> Result<usize, Error> {
+        if let Some((Request { control: Some(control), .. }, tag)) = requests.first() {
+            return Self::taking(|taken, error| unsafe { control.submit(self.handle.0, *tag, taken, error) });
+        }
         let (reads, has_keys) = requests.first().map_or((false, false), |(first, _)| first.kind());
-        let alike = || requests.iter().take_while(|(request, _)| request.kind() == (reads, has_keys));
+        let alike =
+            || requests.iter().take_while(|(request, _)| request.kind() == (reads, has_keys) && request.control.is_none());
         let keys: Vec<_> = alike().filter(|_| has_keys).map(|(request, _)| request.raw_key()).collect();
         let queries: Vec<_> = alike().filter(|_| reads).map(|(request, tag)| request.raw_query(*tag)).collect();
         let commands: Vec<_> = alike().filter(|_| !reads).map(|(request, tag)| request.raw_command(*tag)).collect();

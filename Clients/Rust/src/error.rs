@@ -127,6 +127,22 @@ pub(crate) fn text(call: impl Fn(*mut c_char, usize, *mut usize, *mut trireme_er
     }
 }
 
+/// Runs a call that fills a list, none of which has more elements.
+pub(crate) fn list<T: Clone>(
+    empty: T,
+    call: impl FnOnce(*mut T, usize, *mut usize, *mut trireme_error) -> c_int,
+) -> Result<Vec<T>, Error> {
+    let (mut all, mut count) = (vec![empty; 256], 0);
+    checked(|error| call(all.as_mut_ptr(), all.len(), &mut count, error))?;
+    all.truncate(count);
+    Ok(all)
+}
+
+/// Whether a replica waits for this thread.
+pub(crate) fn is_in_callback() -> bool {
+    unsafe { sys::trireme_is_in_callback() != 0 }
+}
+
 pub(crate) fn size_of<T>() -> u32 {
     std::mem::size_of::<T>() as u32
 }

@@ -2,9 +2,10 @@
 use crate::client::spawn;
 use crate::connection::{Connection, Interrupter, Start};
 use crate::error::{Code, Error};
-use crate::handoff::{block_on, handoff, Pending, Promise};
+use crate::handoff::{handoff, Pending, Promise, Waiter};
 use crate::position::Position;
 use std::sync::mpsc::{self, Receiver, Sender, TryRecvError};
+use std::time::Duration;
 
 /// An event or an executed command. All of it is the same at every replica.
 #[derive(Clone, Debug)]
@@ -33,6 +34,7 @@ pub struct Feed {
     wishes: Option<Sender<Promise<Entries>>>,
     interrupter: Interrupter,
     awaited: Option<Pending<Entries>>,
+    waiter: Waiter,
 }
 
 impl Feed {
@@ -47,15 +49,16 @@ impl Feed {
     fn new(mut connection: Connection, start: &Start, of_commands: bool) -> Result<Self, Error> {
         connection.subscribe(start, of_commands, 0)?;
         let ((wishes, asked), interrupter) = (mpsc::channel(), connection.interrupter());
+        let waiter = Waiter { is_local: connection.is_local };
         spawn(move || follow(connection, asked))?;
-        Ok(Self { wishes: Some(wishes), interrupter, awaited: None })
+        Ok(Self { wishes: Some(wishes), interrupter, awaited: None, waiter })
     }
 
     /// The next entries. Dropping the future loses none. After an error, subscribe again from the stored place.
     pub async fn receive(&mut self) -> Result<Entries, Error> {
         let wishes = &self.wishes;
         let awaited = self.awaited.get_or_insert_with(|| {
-            let (promise, pending) = handoff();
+            let (promise, pending) = handoff(self.waiter);
             let _ = wishes.as_ref().map(|wishes| wishes.send(promise));
             pending
         });
@@ -65,7 +68,11 @@ impl Feed {
     }
     /// As [`receive`](Self::receive), and blocks this thread.
     pub fn wait(&mut self) -> Result<Entries, Error> {
-        block_on(self.receive())
+        self.waiter.wait(self.receive())
+    }
+    /// The same with a timeout, after which it returns `None` and loses no entry.
+    pub fn wait_timeout(&mut self, timeout: Duration) -> Option<Result<Entries, Error>> {
+        self.waiter.wait_timeout(self.receive(), timeout)
     }
 }
 

@@ -53,7 +53,7 @@ pub fn has_type<T: CType>(expression: &str) -> String {
 fn compile(option: &str, source: &str) -> (bool, String) {
     let script = format!("cc {option} -x c $(pkg-config --cflags trireme) - 2>&1");
     let mut compiler = Command::new("sh").args(["-c", &script]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-    write!(compiler.stdin.take().unwrap(), "#include <trireme.h>\n{source}").unwrap();
+    write!(compiler.stdin.take().unwrap(), "#include <trireme_testing.h>\n{source}").unwrap();
     let output = compiler.wait_with_output().unwrap();
     (output.status.success(), String::from_utf8_lossy(&output.stdout).into())
 }
@@ -64,7 +64,15 @@ fn check(facts: &[String]) -> (bool, String) {
 
 #[test]
 fn each_declaration_matches_the_header() {
-    for facts in [crate::sys::constant_facts(), crate::sys::struct_facts(), crate::sys::function_facts()] {
+    use crate::{sys, testing_sys as kit};
+    for facts in [
+        sys::constant_facts(),
+        sys::struct_facts(),
+        sys::function_facts(),
+        kit::constant_facts(),
+        kit::struct_facts(),
+        kit::function_facts(),
+    ] {
         let (holds, complaints) = check(&facts);
         assert!(holds, "{complaints}");
     }
@@ -78,7 +86,8 @@ fn a_wrong_declaration_is_noticed() {
 #[test]
 fn nothing_of_the_header_is_missing() {
     let words = |text: &str| text.split(|c: char| !c.is_alphanumeric() && c != '_').map(String::from).collect::<Vec<_>>();
-    let (declared, header) = (words(include_str!("sys.rs")), words(&compile("-E -P", "").1));
+    let (declared, header) =
+        (words(concat!(include_str!("sys.rs"), include_str!("testing_sys.rs"))), words(&compile("-E -P", "").1));
     let names: Vec<_> = header.iter().filter(|word| word.to_lowercase().starts_with("trireme_")).collect();
     assert!(names.len() > 100);
     assert_eq!(names.iter().find(|name| !declared.contains(name)), None);

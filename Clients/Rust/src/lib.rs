@@ -15,14 +15,21 @@ mod feed;
 mod handoff;
 #[cfg(test)]
 mod header;
+mod hold;
 mod machine;
+mod members;
 mod options;
 mod position;
 mod read_panics;
 mod replica;
 mod request;
+mod session;
 pub mod sys;
 mod termination;
+#[cfg(feature = "testing")]
+pub mod testing;
+#[cfg(any(test, feature = "testing"))]
+mod testing_sys;
 
 pub use agent::{Agent, AgentOptions, Turn};
 pub use backup::{recover, restore, verify_backup, BackupFile, BackupSummary};
@@ -31,9 +38,12 @@ pub use connection::{Completion, ConnectOptions, Connection, Interrupter, Start}
 pub use error::{Code, Error};
 pub use feed::{Entries, Entry, Feed};
 pub use handoff::Pending;
-pub use machine::{Command, Failure, Moment, Piece, Place, Progress, Query, SnapshotWriter, StateMachine};
+pub use hold::{FeedHold, FeedKind, RemoteHold};
+pub use machine::{Command, Failure, Moment, Piece, Place, Progress, Query, SnapshotWriter, StateMachine, ALL_PARTITIONS};
+pub use members::{MemberChange, MemberRole, MemberStatus};
 pub use options::Options;
 pub use position::Position;
 pub use replica::{Host, Replica, ReplicaView, Status};
 pub use request::{Request, Strength};
+pub use session::{CommandId, SessionId};
 pub use termination::Termination;

@@ -1,5 +1,5 @@
 //! What a service implements, and what its methods get. Each of these values lives for one callback, which keeps its pointers valid.
-use crate::error::{checked, prepared, Error};
+use crate::error::{checked, prepared, slice, Error};
 use crate::sys::{self, trireme_batch, trireme_effects, trireme_error, trireme_moment, trireme_writer};
 use std::io;
 use std::mem::MaybeUninit;
@@ -8,17 +8,26 @@ use std::os::raw::c_int;
 /// Why a snapshot cannot be written or restored.
 pub type Failure = Box<dyn std::error::Error>;
 
+/// The key of a command or a query that needs all partitions, for a machine with `APPLY_ALL` or `ANSWER_ALL`.
+pub const ALL_PARTITIONS: u64 = sys::TRIREME_ALL_PARTITIONS;
+
 /// A replicated state. It and its replies and events may depend only on the state and the arguments: no clock, no randomness,
 /// no I/O, and not the order of a `HashMap`.
 ///
 /// A panic never unwinds into the library. In [`answer`](Self::answer) it refuses that read, and in a snapshot or a restore it counts
 /// as an error. Anywhere else it aborts the process, since the state may be half changed.
-#[allow(unused_variables)]
+#[allow(unused_variables, clippy::type_complexity)]
 pub trait StateMachine: Send + 'static {
     /// The newest version of its behaviour that this program has.
     const NEWEST_VERSION: u32 = 1;
     /// For a cluster with partitions: gives a command, or a query for `true`, the key that chooses its partition.
     const ROUTE: Option<fn(&[u8], bool) -> u64> = None;
+    /// Executes a command that `ROUTE` gives [`ALL_PARTITIONS`], while all partitions wait.
+    const APPLY_ALL: Option<fn(&mut [&mut Self], &[u8], &mut Command)> = None;
+    /// Answers such a query.
+    const ANSWER_ALL: Option<fn(&[&Self], &[u8], &mut Query)> = None;
+    /// Returns false for a wrong state. Only tests call it, after each step.
+    const INVARIANT: Option<fn(&Self) -> bool> = None;
 
     /// Executes one command.
     fn apply(&mut self, data: &[u8], command: &mut Command);
@@ -146,7 +155,7 @@ fn emit(effects: *mut trireme_effects, index: u32, event: &[u8]) {
 /// The command that is being executed.
 pub struct Command<'a>(pub(crate) Turn<'a>);
 
-impl Command<'_> {
+impl<'a> Command<'a> {
     /// Without it the reply is empty. A second reply panics.
     #[inline]
     pub fn reply(&mut self, data: &[u8]) {
@@ -173,6 +182,13 @@ impl Command<'_> {
             batch.slot,
             if batch.indexes.is_null() { batch.first_index + index } else { unsafe { *batch.indexes.add(index as usize) } },
         )
+    }
+    /// The authenticated user whose remote client sent the command. A local client has none, so grant `None` no rights.
+    pub fn user(&self) -> Option<&'a str> {
+        let mut name = sys::trireme_bytes::default();
+        // SAFETY: see the head of this file.
+        expect(|error| unsafe { sys::trireme_user_of(self.0.effects, self.0.index, &mut name, error) });
+        std::str::from_utf8(unsafe { slice(name.data, name.length) }).ok().filter(|name| !name.is_empty())
     }
     /// The number of the command's session.
     pub fn session(&self) -> Option<u64> {

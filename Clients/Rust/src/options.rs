@@ -24,9 +24,9 @@ pub struct Options {
     pub format: bool,
     /// Prepares it for a member that was added or replaced, or that has lost its data.
     pub join: bool,
-    /// Gets a level from 0 (debug) to 3 (error), and a line. Without it, lines go to stderr. It must not call or drop the replica.
+    /// Gets a level from 0 (debug) to 3 (error), and a line. Without it, lines go to stderr. It must not wait for the replica.
     pub log: Option<Arc<Log>>,
-    /// The replica has ended by itself. It must not call or drop the replica.
+    /// The replica has ended by itself. It must not wait for the replica.
     pub on_failure: Option<Arc<dyn Fn(Error) + Send + Sync>>,
     pub event_bytes: u64,
     pub command_bytes: u64,

@@ -1,7 +1,7 @@
 //! Places in the agreed order.
 use crate::error::{checked, text, Error, Strings};
 use crate::sys::{self, trireme_position};
-use std::{fmt, str::FromStr};
+use std::{cmp::Ordering, fmt, str::FromStr};
 
 /// The place of a reply or an entry. It is valid at every replica. Store it as text.
 #[derive(Clone, Copy, Debug)]
@@ -12,12 +12,25 @@ impl Position {
     pub fn slot(&self) -> u64 {
         self.0.slot
     }
+    fn parts(&self) -> (u64, u32, u32, u64, u64) {
+        (self.0.slot, self.0.index, self.0.number, self.0.cluster.high, self.0.cluster.low)
+    }
 }
 
+/// Positions of two shards have no order that means anything.
+impl Ord for Position {
+    fn cmp(&self, other: &Self) -> Ordering {
+        unsafe { sys::trireme_position_compare(&self.0, &other.0) }.cmp(&0).then_with(|| self.parts().cmp(&other.parts()))
+    }
+}
+impl PartialOrd for Position {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
 impl PartialEq for Position {
     fn eq(&self, other: &Self) -> bool {
-        let parts = |p: trireme_position| (p.cluster.high, p.cluster.low, p.slot, p.index, p.number);
-        parts(self.0) == parts(other.0)
+        self.parts() == other.parts()
     }
 }
 impl Eq for Position {}

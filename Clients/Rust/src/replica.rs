@@ -2,15 +2,16 @@
 use crate::agent::{Agent, AgentOptions, Turn};
 use crate::backup::{BackupFile, BackupSummary};
 use crate::connection::{ConnectOptions, Connection};
-use crate::error::{checked, milliseconds, size_of, text, Error, Strings};
+use crate::error::{checked, is_in_callback, milliseconds, size_of, text, Error, Strings};
 use crate::machine::{Place, StateMachine};
 use crate::options::{Hooks, Options};
 use crate::sys::*;
 use std::ffi::CStr;
 use std::marker::PhantomData;
+use std::mem::ManuallyDrop;
 use std::os::raw::{c_char, c_int};
 use std::ptr;
-use std::sync::Arc;
+use std::sync::{atomic::AtomicPtr, Arc};
 use std::time::Duration;
 
 /// How a replica fares.
@@ -23,8 +24,34 @@ pub struct Status {
     pub has_diverged: bool,
     pub sequencer: Option<u32>,
     pub executed_slot: u64,
+    pub decided_slot: u64,
+    /// How many there are.
+    pub members: u32,
+    pub cluster_version: u32,
+    /// Of the state machine.
+    pub version: u32,
+    /// The agreed time, in microseconds since 1970.
+    pub time_us: Option<u64>,
     /// Why it is not ready.
     pub reason: String,
+}
+
+impl Status {
+    fn of(raw: &trireme_status) -> Self {
+        Self {
+            is_ready: raw.is_ready != 0,
+            has_ended: raw.has_ended != 0,
+            has_diverged: raw.has_diverged != 0,
+            sequencer: raw.sequencer.try_into().ok(),
+            executed_slot: raw.executed_slot,
+            decided_slot: raw.decided_slot,
+            members: raw.members,
+            cluster_version: raw.cluster_version,
+            version: raw.version,
+            time_us: (raw.time_us != 0).then_some(raw.time_us),
+            reason: unsafe { CStr::from_ptr(raw.reason.as_ptr()) }.to_string_lossy().into(),
+        }
+    }
 }
 
 /// A replica that a [`Replica`] or a [`Host`] owns.
@@ -39,14 +66,20 @@ impl ReplicaView<'_> {
     pub fn status(&self) -> Result<Status, Error> {
         let mut raw = trireme_status { size: size_of::<trireme_status>(), ..Default::default() };
         checked(|error| unsafe { trireme_get_status(self.0, &mut raw, error) })?;
-        Ok(Status {
-            is_ready: raw.is_ready != 0,
-            has_ended: raw.has_ended != 0,
-            has_diverged: raw.has_diverged != 0,
-            sequencer: raw.sequencer.try_into().ok(),
-            executed_slot: raw.executed_slot,
-            reason: unsafe { CStr::from_ptr(raw.reason.as_ptr()) }.to_string_lossy().into(),
-        })
+        Ok(Status::of(&raw))
+    }
+    /// Waits until the readiness, the sequencer, the number of members or the divergence differs, the replica ends, or the time is over.
+    pub fn await_status(&self, known: &Status, timeout: Option<Duration>) -> Result<Status, Error> {
+        let mut raw = trireme_status {
+            size: size_of::<trireme_status>(),
+            is_ready: known.is_ready.into(),
+            has_diverged: known.has_diverged.into(),
+            sequencer: known.sequencer.map_or(-1, |id| id as i32),
+            members: known.members,
+            ..Default::default()
+        };
+        checked(|error| unsafe { trireme_await_status(self.0, &mut raw, milliseconds(timeout), error) })?;
+        Ok(Status::of(&raw))
     }
     /// The cluster file in force, for a new member.
     pub fn configuration(&self) -> Result<String, Error> {
@@ -58,7 +91,13 @@ impl ReplicaView<'_> {
     }
     /// A connection within this process. It does not retry, and may outlive the replica.
     pub fn attach(&self) -> Result<Connection, Error> {
-        Connection::make(|client, error| unsafe { trireme_attach(self.0, ptr::null(), client, error) })
+        self.attach_with(0, 0)
+    }
+    /// The same with room for so many requests, and replies that wait for so many copies more than a quorum. 0 means the default.
+    pub fn attach_with(&self, outstanding: u32, extra_copies: u32) -> Result<Connection, Error> {
+        let options =
+            trireme_attach_options { size: size_of::<trireme_attach_options>(), outstanding, extra_copies, reserved: 0 };
+        Connection::make(|client, error| unsafe { trireme_attach(self.0, &options, client, error) })
     }
     /// Runs a client on the replica's own thread. `work` is called in each turn before a batch is sealed, and again when outcomes have come.
     /// It must never block. If it panics, the agent ends.
@@ -70,6 +109,15 @@ impl ReplicaView<'_> {
         let mut strings = Strings::default();
         let file = file.raw(&mut strings)?;
         BackupSummary::of(|summary, error| unsafe { trireme_backup(self.0, &file, milliseconds(timeout), summary, error) })
+    }
+    /// Writes a snapshot, so that the next start has less to execute. Returns its slot, once it is durable.
+    pub fn snapshot(&self, timeout: Option<Duration>) -> Result<u64, Error> {
+        let mut slot = 0;
+        checked(|error| unsafe { trireme_snapshot(self.0, milliseconds(timeout), &mut slot, error) }).map(|()| slot)
+    }
+    /// Reads the cluster file's `keyFile` again.
+    pub fn reload_keys(&self) -> Result<(), Error> {
+        checked(|error| unsafe { trireme_reload_keys(self.0, error) })
     }
     /// Replaces a state that has diverged by that of one member, or by the majority's for `None`.
     pub fn resync(&self, from: Option<u16>, timeout: Option<Duration>) -> Result<(), Error> {
@@ -95,11 +143,24 @@ fn open<T>(hooks: Hooks, call: Open<T>) -> Result<(*mut T, Arc<Hooks>), Error> {
     checked(|error| unsafe { call(&options, &mut handle, error) }).map(|()| (handle, hooks))
 }
 
+/// A replica cannot end while it waits for one of its callbacks, so another thread ends it after that.
+fn end<T: 'static>(handle: *mut T, hooks: &Arc<Hooks>, free: unsafe extern "C" fn(*mut T)) {
+    if !is_in_callback() {
+        return unsafe { free(handle) };
+    }
+    // If no thread starts, the replica runs on, and needs its hooks.
+    let (handle, hooks) = (AtomicPtr::new(handle), ManuallyDrop::new(hooks.clone()));
+    std::thread::spawn(move || {
+        unsafe { free(handle.into_inner()) };
+        drop(ManuallyDrop::into_inner(hooks));
+    });
+}
+
 /// One replica, on threads of its own. Dropping it ends it, and waits until the state machine has returned.
 /// Call [`stop`](Self::stop) first, to hand the order over.
 pub struct Replica {
     handle: *mut trireme_replica,
-    _hooks: Arc<Hooks>,
+    hooks: Arc<Hooks>,
 }
 // SAFETY: see the head of this file.
 unsafe impl Send for Replica {}
@@ -108,11 +169,11 @@ unsafe impl Sync for Replica {}
 impl Replica {
     /// Recovers from the directory, and starts. It does not wait for a quorum. `make` returns a state machine in its initial state.
     pub fn open<M: StateMachine>(options: Options, make: impl Fn(Place) -> M + Send + Sync + 'static) -> Result<Self, Error> {
-        open(Hooks::new(options, make), trireme_open).map(|(handle, _hooks)| Self { handle, _hooks })
+        open(Hooks::new(options, make), trireme_open).map(|(handle, hooks)| Self { handle, hooks })
     }
     /// Starts a witness, which has no state machine.
     pub fn open_witness(options: Options) -> Result<Self, Error> {
-        open(Hooks::without_machine(options), trireme_open).map(|(handle, _hooks)| Self { handle, _hooks })
+        open(Hooks::without_machine(options), trireme_open).map(|(handle, hooks)| Self { handle, hooks })
     }
 
     /// Its status, its clients and its backups.
@@ -124,6 +185,10 @@ impl Replica {
         let mut strings = Strings::default();
         let advertised = strings.add_optional(advertised)?;
         port(Some(address), |address, port, error| unsafe { trireme_listen(self.handle, address, advertised, port, error) })
+    }
+    /// Closes that port and its connections.
+    pub fn stop_listening(&self) -> Result<(), Error> {
+        checked(|error| unsafe { trireme_stop_listening(self.handle, error) })
     }
     /// Serves the live page and the metrics, by default at the cluster file's `adminAddress`. Returns the port.
     pub fn serve_admin(&self, address: Option<&str>) -> Result<u16, Error> {
@@ -141,7 +206,7 @@ impl Replica {
 
 impl Drop for Replica {
     fn drop(&mut self) {
-        unsafe { trireme_replica_free(self.handle) }
+        end(self.handle, &self.hooks, trireme_replica_free)
     }
 }
 
@@ -149,7 +214,7 @@ impl Drop for Replica {
 /// Call [`stop`](Self::stop) first, to hand the order over.
 pub struct Host {
     handle: *mut trireme_host,
-    _hooks: Arc<Hooks>,
+    hooks: Arc<Hooks>,
 }
 // SAFETY: see the head of this file.
 unsafe impl Send for Host {}
@@ -158,7 +223,7 @@ unsafe impl Sync for Host {}
 impl Host {
     /// Starts the host's shards, each with a state machine of its own.
     pub fn open<M: StateMachine>(options: Options, make: impl Fn(Place) -> M + Send + Sync + 'static) -> Result<Self, Error> {
-        open(Hooks::new(options, make), trireme_open_host).map(|(handle, _hooks)| Self { handle, _hooks })
+        open(Hooks::new(options, make), trireme_open_host).map(|(handle, hooks)| Self { handle, hooks })
     }
 
     /// The replica of a shard on this host.
@@ -189,6 +254,6 @@ impl Host {
 
 impl Drop for Host {
     fn drop(&mut self) {
-        unsafe { trireme_host_free(self.handle) }
+        end(self.handle, &self.hooks, trireme_host_free)
     }
 }

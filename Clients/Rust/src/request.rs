@@ -1,6 +1,7 @@
 //! A command or a query, with its terms.
 use crate::error::size_of;
 use crate::position::Position;
+use crate::session::{CommandId, Control, SessionId};
 use crate::sys::*;
 use std::time::{Duration, Instant};
 
@@ -22,12 +23,34 @@ pub struct Request<B> {
     key: Option<B>,
     deadline: Option<Instant>,
     strength: Option<Strength>,
+    id: Option<CommandId>,
+    waits_for_lock: bool,
+    pub(crate) control: Option<Control>,
+}
+
+/// Only for a client in a replica's process. A remote one has a session of its own.
+impl<B: AsRef<[u8]> + Default> Request<B> {
+    /// Opens a session, which expires when it is idle for so long. Give the reply to [`SessionId::of`].
+    pub fn open_session(idle: Duration) -> Self {
+        Self::of(Control::Open(idle))
+    }
+    /// Keeps a session from expiring, and frees its replies below a number.
+    pub fn keep_alive(session: SessionId, oldest_unanswered: u64) -> Self {
+        Self::of(Control::KeepAlive(session, oldest_unanswered))
+    }
+    /// Ends a session.
+    pub fn close_session(session: SessionId) -> Self {
+        Self::of(Control::Close(session))
+    }
+    fn of(control: Control) -> Self {
+        Self { control: Some(control), ..Self::command(B::default()) }
+    }
 }
 
 impl<B: AsRef<[u8]>> Request<B> {
     /// A command, which the log orders.
     pub fn command(data: B) -> Self {
-        Self { data, key: None, deadline: None, strength: None }
+        Self { data, key: None, deadline: None, strength: None, id: None, waits_for_lock: false, control: None }
     }
     /// A query, which one replica answers.
     pub fn query(data: B, strength: Strength) -> Self {
@@ -36,6 +59,14 @@ impl<B: AsRef<[u8]>> Request<B> {
     /// In a cluster with shards: the key that chooses the shard.
     pub fn key(self, key: B) -> Self {
         Self { key: Some(key), ..self }
+    }
+    /// For a client in a replica's process: makes it safe to send the command again, also at another replica.
+    pub fn id(self, id: CommandId) -> Self {
+        Self { id: Some(id), ..self }
+    }
+    /// While a typed service has locked the key, the command waits for up to 10 s. Later ones may pass it.
+    pub fn wait_for_lock(self) -> Self {
+        Self { waits_for_lock: true, ..self }
     }
     /// A command is not executed later than so long from now.
     pub fn deadline(self, span: Duration) -> Self {
@@ -53,6 +84,9 @@ impl<B: AsRef<[u8]>> Request<B> {
             key: self.key.as_ref().map(B::as_ref),
             deadline: self.deadline,
             strength: self.strength,
+            id: self.id,
+            waits_for_lock: self.waits_for_lock,
+            control: self.control,
         }
     }
 }
@@ -71,7 +105,10 @@ impl Request<&[u8]> {
             length: self.data.len(),
             tag,
             deadline_us: self.deadline.map_or(0, left),
-            ..Default::default()
+            flags: u32::from(self.waits_for_lock) * TRIREME_WAIT_FOR_LOCK,
+            session: self.id.map(|id| id.session.raw()).unwrap_or_default(),
+            number: self.id.map_or(0, |id| id.number),
+            oldest_unanswered: self.id.map_or(0, |id| id.oldest_unanswered),
         }
     }
     pub(crate) fn raw_query(&self, tag: u64) -> trireme_query {

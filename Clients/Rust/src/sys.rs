@@ -2,7 +2,16 @@
 #![allow(non_camel_case_types, missing_docs)]
 use std::os::raw::{c_char, c_int, c_void};
 
-opaque!(trireme_effects, trireme_writer, trireme_replica, trireme_client, trireme_schema, trireme_host, trireme_agent);
+opaque!(
+    trireme_effects,
+    trireme_writer,
+    trireme_replica,
+    trireme_client,
+    trireme_schema,
+    trireme_host,
+    trireme_agent,
+    trireme_remote_hold
+);
 
 constants! {
     TRIREME_WATCH: u32 = 1;
@@ -209,6 +218,29 @@ functions! {
         error: *mut trireme_error
     ) -> c_int;
     trireme_reload_access(replica: *mut trireme_replica, error: *mut trireme_error) -> c_int;
+    trireme_position_compare(first: *const trireme_position, second: *const trireme_position) -> c_int;
+    trireme_is_in_callback() -> c_int;
+    trireme_user_of(effects: *mut trireme_effects, index: u32, name: *mut trireme_bytes, error: *mut trireme_error) -> c_int;
+    trireme_reload_keys(replica: *mut trireme_replica, error: *mut trireme_error) -> c_int;
+    trireme_await_status(
+        replica: *mut trireme_replica, status: *mut trireme_status, timeout_ms: i32, error: *mut trireme_error
+    ) -> c_int;
+    trireme_hand_over(replica: *mut trireme_replica, member: u32, error: *mut trireme_error) -> c_int;
+    trireme_readmit(replica: *mut trireme_replica, error: *mut trireme_error) -> c_int;
+    trireme_snapshot(replica: *mut trireme_replica, timeout_ms: i32, slot: *mut u64, error: *mut trireme_error) -> c_int;
+    trireme_get_feed_bounds(
+        replica: *mut trireme_replica, feed: u32, oldest: *mut trireme_position, newest: *mut trireme_position,
+        error: *mut trireme_error
+    ) -> c_int;
+    trireme_open_remote_hold(
+        options: *const trireme_connect_options, name: *const c_char, feed: u32, bound_bytes: u64,
+        hold: *mut *mut trireme_remote_hold, error: *mut trireme_error
+    ) -> c_int;
+    trireme_keep_remote_hold(
+        hold: *mut trireme_remote_hold, after: *const c_char, timeout_ms: i32, error: *mut trireme_error
+    ) -> c_int;
+    trireme_release_remote_hold(hold: *mut trireme_remote_hold, timeout_ms: i32, error: *mut trireme_error) -> c_int;
+    trireme_remote_hold_free(hold: *mut trireme_remote_hold);
     trireme_stop_listening(replica: *mut trireme_replica, error: *mut trireme_error) -> c_int;
     trireme_get_status(replica: *mut trireme_replica, status: *mut trireme_status, error: *mut trireme_error) -> c_int;
     trireme_get_members(

@@ -348,3 +348,105 @@ fn an_agent_answers_a_socket_and_ends_when_it_panics() {
     // The channel closes when the closure is dropped.
     assert_eq!(ended.iter().count(), 1);
 }
+
+#[test]
+fn a_local_session_executes_a_command_once() {
+    let (replica, _) = served(alone("session", ""));
+    let client = Client::new(replica.view().attach().unwrap()).unwrap();
+    let opened = client.send(Request::open_session(Duration::from_secs(600))).wait().unwrap();
+    let session = SessionId::of(&opened.value, opened.position).unwrap();
+    let send =
+        |number| client.send(Request::command(b"a".to_vec()).id(CommandId { session, number, oldest_unanswered: 0 })).wait();
+    let (first, copy, next) = (send(0).unwrap(), send(0).unwrap(), send(1).unwrap());
+    assert!(first.value == copy.value && next.value == 2u64.to_le_bytes() && first.position < next.position);
+    client.send(Request::keep_alive(session, 2)).wait().unwrap();
+    assert_eq!(send(0).unwrap_err().code(), Code::NumberRetired);
+    client.send(Request::close_session(session)).wait().unwrap();
+    assert_eq!(send(2).unwrap_err().code(), Code::SessionEnded);
+}
+
+#[test]
+fn holds_snapshots_members_and_timeouts() {
+    let (replica, options) = served(alone("operations", ""));
+    let (view, client) = (replica.view(), Client::connect(&options).unwrap());
+    let position = client.submit("a").wait_timeout(Duration::from_secs(60)).unwrap().unwrap().position;
+    let mut feed = Feed::events(view.attach().unwrap(), &Start::After(position)).unwrap();
+    assert!(feed.wait_timeout(Duration::from_millis(5)).is_none());
+    client.submit("b").wait().unwrap();
+    assert_eq!(feed.wait().unwrap().all[0].value, b"b");
+    assert!(view.feed_bounds(FeedKind::Events).unwrap().unwrap().1 > position);
+
+    let hold = FeedHold { name: "audit".into(), kind: FeedKind::Events, after: None, bound_bytes: 1 << 20 };
+    view.set_hold(&hold, None).unwrap();
+    let remote = RemoteHold::new(&options, "audit", FeedKind::Events, 1 << 20).unwrap();
+    remote.keep(&Start::After(position), None).unwrap();
+    assert_eq!(view.holds(None).unwrap(), [FeedHold { after: Some(position), ..hold }]);
+    remote.release(None).unwrap();
+    assert_eq!(view.holds(None).unwrap(), []);
+
+    assert!(view.snapshot(None).unwrap() > position.slot());
+    assert_eq!(view.reload_keys().unwrap_err().code(), Code::InvalidConfiguration);
+    let mut status = view.status().unwrap();
+    let learner = MemberChange::Add { id: None, address: "127.0.0.1", role: MemberRole::Learner };
+    assert_eq!(view.change_members(learner, true, None).unwrap(), Some(1));
+    while status.members != 2 {
+        status = view.await_status(&status, None).unwrap();
+    }
+    assert!(view.members().unwrap()[1].role == MemberRole::Learner && !view.is_ok_to_stop(0).unwrap());
+}
+
+/// It counts commands. One of one byte goes to that partition, and others go to all. `hook` runs in each.
+struct Tally {
+    count: u8,
+    hook: Arc<dyn Fn() + Send + Sync>,
+}
+
+impl StateMachine for Tally {
+    const ROUTE: Option<fn(&[u8], bool) -> u64> = Some(|data, _| if let [key] = data { (*key).into() } else { ALL_PARTITIONS });
+    const APPLY_ALL: Option<fn(&mut [&mut Self], &[u8], &mut Command)> =
+        Some(|all, _, _| all.iter_mut().for_each(|one| one.count += 1));
+    const ANSWER_ALL: Option<fn(&[&Self], &[u8], &mut Query)> = Some(|all, _, query| query.reply(&[all[0].count, all[1].count]));
+
+    fn apply(&mut self, _: &[u8], _: &mut Command) {
+        (self.hook)();
+        self.count += 1;
+    }
+    fn digest(&self) -> u64 {
+        self.count.into()
+    }
+    fn snapshot(&self, writer: &mut SnapshotWriter) -> Result<(), Failure> {
+        Ok(writer.write_all(&[self.count])?)
+    }
+    fn restore(&mut self, data: &[u8], _: u32) -> Result<(), Failure> {
+        self.count = data[0];
+        Ok(())
+    }
+}
+
+#[test]
+fn a_command_spans_partitions() {
+    let replica =
+        Replica::open(alone("spanning", r#", "partitions": 2"#), |_| Tally { count: 0, hook: Arc::new(|| {}) }).unwrap();
+    let client = Client::new(replica.view().attach().unwrap()).unwrap();
+    client.submit([1]).wait().and_then(|_| client.submit("all").wait()).unwrap();
+    assert_eq!(client.read("all").wait().unwrap().value, [1, 2]);
+}
+
+#[test]
+fn a_replica_that_is_dropped_in_apply_keeps_its_state_until_apply_returns() {
+    let (slot, (sender, seen)) = (Arc::new(Mutex::new(None::<Replica>)), mpsc::channel());
+    let (own, sender) = (slot.clone(), Mutex::new(sender));
+    let hook = Arc::new(move || {
+        let replica = own.lock().unwrap().take().unwrap();
+        let refusal = replica.view().snapshot(None).unwrap_err().code();
+        drop(replica);
+        thread::sleep(Duration::from_millis(50));
+        sender.lock().unwrap().send(refusal).unwrap();
+    });
+    let replica = Replica::open(alone("dropping", ""), move |_| Tally { count: 0, hook: hook.clone() }).unwrap();
+    let client = Client::new(replica.view().attach().unwrap()).unwrap();
+    *slot.lock().unwrap() = Some(replica);
+    let _pending = client.submit([0]);
+    // The channel closes when the state is dropped.
+    assert_eq!(seen.iter().collect::<Vec<_>>(), [Code::InvalidArgument]);
+}

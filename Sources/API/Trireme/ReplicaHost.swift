@@ -342,7 +342,6 @@ package final class ReplicaHost: Sendable {
     package var recentLogLines: RecentLogLines { log.recent }
     /// Logs a warning from any thread, and never waits for the logger. It does not keep the replica alive.
     package var warn: @Sendable (String) -> Void { { [log] in log.tell(.warning($0)) } }
-    package var isOnReactor: Bool { reactor.isCurrent }
     package var hasEnded: Bool { reactor.hasEnded || ending.isAbandoned }
     /// Whether a stop has given up on threads that still run.
     package var isLeftBehind: Bool { ending.isAbandoned && !reactor.hasEnded }

@@ -19,6 +19,12 @@ public struct ServiceContext<Service: ReplicatedService>: ~Copyable {
     /// Random numbers that every replica draws alike: `Int.random(in: 1...6, using: &context.random)`.
     public var random: AgreedRandom
 
+    /// The authenticated user whose remote client sent the command.
+    ///
+    /// It is `nil` for a local client, without a users file, below cluster version 19, and in timers and transactions. So grant `nil` no rights.
+    public var user: String? { userMark?.text }
+
+    @usableFromInline var userMark: UserMark?
     @usableFromInline var runtime: Unmanaged<ServiceRuntime<Service>>
     @usableFromInline let events: UnsafeMutablePointer<EventWriter>
     @usableFromInline let cause: EventWriter.Cause

@@ -18,6 +18,7 @@ public struct ServicePartitions<Service: PartitionedService>: ~Copyable {
         self.context = ServiceContext(
             position: context.position, now: context.now, session: context.session, version: context.version,
             runtime: context.runtime.takeUnretainedValue(), events: context.events, cause: context.cause)
+        self.context.userMark = context.userMark
     }
 
     /// How many partitions there are. The numbers from 0 to below this name each one once.

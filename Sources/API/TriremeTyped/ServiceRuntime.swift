@@ -106,6 +106,7 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
                     continue
                 }
                 var context = context(of: batch.context(of: index), now: now, version: version, replies: replies)
+                context.userMark = batch.origins.user(of: index)
                 switch body(command, &context) {
                 case .executed(let reply): write(reply, by: wires.reply, to: &replies.pointee)
                 case .refused: finish(unexecuted: index, of: batch, with: [], &replies.pointee)

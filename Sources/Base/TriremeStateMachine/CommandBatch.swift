@@ -59,18 +59,22 @@ public struct CommandBatch: ~Copyable {
     ///     that is at least 8 and a multiple of 4.
     ///     Without effect where the lengths differ or are 0.
     ///   - session: the session of all commands (``context(of:)``).
+    ///   - user: the user of all commands (``user(of:)``).
     public init(
         _ commands: [[UInt8]], slot: UInt64 = 1, timestamp: UInt64 = 0, isOwn: Bool = true, isPacked: Bool = false,
-        version: Int = 1, session: UInt64? = nil
+        version: Int = 1, session: UInt64? = nil, user: String? = nil
     ) {
         let length = commands.first?.count ?? 0
         let isPacked = isPacked && length > 0 && commands.allSatisfy { $0.count == length }
-        let start = 8 * commands.count
+        let start = 16 * commands.count
         let memory = OwnedBytes(
             count: commands.reduce(start) { $0 + (isPacked ? length : CommandLayout.footprint($1.count)) })
         var origins = CommandOrigins()
         origins.sessions = UnsafePointer(
             memory.bytes.baseAddress!.initializeMemory(as: UInt64.self, repeating: session ?? 0, count: commands.count))
+        origins.users = UnsafePointer(
+            (memory.bytes.baseAddress! + start / 2).initializeMemory(
+                as: UserMark?.self, repeating: user.flatMap(UserMark.named), count: commands.count))
         var offset = start
         for command in commands {
             let target = memory.bytes.baseAddress! + offset

@@ -22,10 +22,14 @@ public struct CommandContext: Sendable, Equatable {
     @usableFromInline package var numbers: UnsafePointer<UInt16>?
     /// For each command of the ordered batch, its session or 0; `nil` where none has one.
     @usableFromInline package var sessions: UnsafePointer<UInt64>?
+    /// For each command of the ordered batch, its user; `nil` where none has one.
+    @usableFromInline package var users: UnsafePointer<UserMark?>?
 
     @inlinable package init(firstIndex: UInt32 = 0) { self.firstIndex = firstIndex }
 
     @inlinable package func number(of command: Int) -> Int { numbers.map { Int($0[command]) } ?? command }
+    @inlinable package func user(of command: Int) -> UserMark? { users?[number(of: command)] }
+
     /// A command's index in its slot.
     @inlinable package func index(of command: Int) -> UInt32 {
         firstIndex &+ UInt32(truncatingIfNeeded: number(of: command))
@@ -39,6 +43,7 @@ public struct CommandContext: Sendable, Equatable {
         } else {
             rest.firstIndex &+= UInt32(count)
             rest.sessions = sessions.map { $0 + count }
+            rest.users = users.map { $0 + count }
         }
         return rest
     }
@@ -55,6 +60,14 @@ extension CommandBatch {
         return CommandContext(
             position: OrderPosition(slot: slot, index: origins.index(of: index)),
             session: session == 0 ? nil : session)
+    }
+
+    /// The authenticated user whose remote client sent command number `index`. It is the same at every replica.
+    ///
+    /// It is `nil` for a local client, without a users file, below cluster version 19, and for queries. So grant `nil` no rights.
+    public func user(of index: Int) -> String? {
+        precondition(index >= 0 && index < count, "no such command in the batch")
+        return origins.user(of: index)?.text
     }
 
     /// As ``forEach(replies:_:)``, and with each command's position and session.

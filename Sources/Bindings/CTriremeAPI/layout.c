@@ -1,5 +1,5 @@
 // Programs in other languages repeat these layouts. A struct may only grow at its end, and one without `size` not at all.
-#include "trireme.h"
+#include "trireme_testing.h"
 
 #define SIZE(type, bytes) _Static_assert(sizeof(type) == (bytes), #type " has changed its size")
 SIZE(trireme_bytes, 16);
@@ -33,3 +33,6 @@ AT(trireme_backup_file, key_file, 16);
 AT(trireme_backup_summary, time_us, 48);
 AT(trireme_survival, slots_left_out, 48);
 AT(trireme_recovery, accepts_loss, 24);
+AT(trireme_test_options, spared_faults, 44);
+AT(trireme_step, member, 40);
+AT(trireme_outcome, time_us, 32);

@@ -3,12 +3,12 @@
 #include "packages_private.h"
 
 #include <errno.h>
+#include <linux/mempolicy.h>
 #include <malloc.h>
-#include <numa.h>
-#include <numaif.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "faults_private.h"
@@ -36,12 +36,12 @@ static void *map_aligned(size_t bytes, int flags) {
 }
 
 static bool bind_to_node(void *base, size_t bytes, int node) {
-    if (node < 0 || node >= 1024 || numa_available() < 0 || node > numa_max_node()) return false;
+    if (node < 0 || node >= 1024) return false;
     unsigned long nodes[1024 / (8 * sizeof(unsigned long))] = {0};
     const size_t word_bits = 8 * sizeof(unsigned long);
     nodes[(size_t)node / word_bits] = 1ul << ((size_t)node % word_bits);
     // Preferred, not bound: memory of another node is slow, none at all is the end of the process.
-    return mbind(base, bytes, MPOL_PREFERRED, nodes, 1024, 0) == 0;
+    return syscall(SYS_mbind, base, bytes, (long)MPOL_PREFERRED, nodes, 1024ul, 0ul) == 0;
 }
 
 static int populate(char *base, size_t bytes) {

@@ -1,10 +1,9 @@
-// Pinned threads and the processors and nodes to pin them to.
+// Pinned threads and the processors to pin them to.
 #define _GNU_SOURCE
 #include "packages_private.h"
 
 #include <errno.h>
 #include <linux/futex.h>
-#include <numa.h>
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
@@ -77,14 +76,6 @@ int trm_cpu_list(int *cpus, int capacity) {
 }
 
 int trm_current_cpu(void) { return sched_getcpu(); }
-
-int trm_node_count(void) { return numa_available() < 0 ? 1 : numa_num_configured_nodes(); }
-
-int trm_cpu_node(int cpu) {
-    if (numa_available() < 0 || cpu < 0) return 0;
-    int node = numa_node_of_cpu(cpu);
-    return node < 0 ? 0 : node;
-}
 
 static int mask_of(int cpu, cpu_set_t *mask) {
     if (cpu < 0) {

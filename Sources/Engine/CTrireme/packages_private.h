@@ -3,8 +3,8 @@
 #ifndef TRM_PACKAGES_PRIVATE_H
 #define TRM_PACKAGES_PRIVATE_H
 
-#if !__has_include(<liburing.h>) || !__has_include(<numa.h>)
-#error "Trireme needs the headers of liburing and libnuma. On Debian and Ubuntu run: apt-get install liburing-dev libnuma-dev"
+#if !__has_include(<liburing.h>)
+#error "Trireme needs the headers of liburing. On Debian and Ubuntu run: apt-get install liburing-dev"
 #endif
 
 #endif

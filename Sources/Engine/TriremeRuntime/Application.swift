@@ -256,6 +256,8 @@ public protocol Gateway: AnyObject {
     func tell(standstill: Standstill?)
     /// Told at every turn, before the first poll.
     func tell(_ envelopes: EnvelopeSupport, now: UInt64)
+    /// Just before that: whether the cluster version has the names of users.
+    func tell(takesUsers: Bool)
     /// When the gateway wants to be polled again although nothing else happens; `UInt64.max` for never. Asked once a turn.
     func nextDue(now: UInt64) -> UInt64
 
@@ -293,6 +295,7 @@ extension Gateway {
     public func tell(diskIsFull: Bool) {}
     public func tell(isStoppedByDamage: Bool) {}
     public func tell(standstill: Standstill?) {}
+    public func tell(takesUsers: Bool) {}
     public func tell(_ envelopes: EnvelopeSupport, now: UInt64) {}
     public func sealedEmptyBatch() {}
     public var readQueues: ReadQueues? { nil }

@@ -304,6 +304,7 @@ extension RespConnection {
     }
 
     private func scan() -> Bool {
+        loop.scannedAt = loop.eventLoop.now
         guard let cursor = UInt64(String(decoding: argument(1), as: UTF8.self)) else {
             return refuse(RespError.invalidCursor)
         }

@@ -14,7 +14,7 @@ extension RespConnection {
         case .all: stride(from: start &+ 1, to: argumentCount, by: 1)
         case .pairs: stride(from: start &+ 1, to: argumentCount, by: 2)
         case .counted: countedKeyPlaces(at: start)
-        case .inner: innerKeyPlaces(at: start &+ 4)
+        case .inner, .innerFirst: innerKeyPlaces(at: start &+ 4)
         }
     }
 

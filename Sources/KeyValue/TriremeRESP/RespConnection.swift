@@ -12,7 +12,7 @@ import TriremeRuntime
 ///
 /// Reading is on demand: the next read is asked for when the input has been used up, not before. That is the back-pressure. It follows
 /// the replica and not the client's reading, up to a bound.
-package final class RespConnection: ChannelInboundHandler {
+package final class RespConnection: ChannelInboundHandler, RemovableChannelHandler {
     package typealias InboundIn = ByteBuffer
     package typealias OutboundOut = ByteBuffer
 
@@ -76,7 +76,7 @@ package final class RespConnection: ChannelInboundHandler {
     /// A command has no reply yet, or a reply waits for the client to read.
     var isBusy: Bool { owesReply || hasInput || !isWritable || context.map { buffered($0.channel) > 0 } == true }
     private var owesReply: Bool { outstanding > 0 || isPaused || waiting.isUnderWay }
-    private var takesCommands: Bool { ending.takesCommands && !waiting.isUnderWay && !isPaused }
+    private var takesCommands: Bool { ending.takesCommands && !ending.isPassing && !waiting.isUnderWay && !isPaused }
     var inputBytes: Int { input.readableBytes }
     /// Whether the loop has memory for a command or a transaction that is larger than a batch.
     var takesLarge: Bool { loop.largeInput.hasRoom(for: share) }
@@ -128,7 +128,9 @@ package final class RespConnection: ChannelInboundHandler {
 
     package func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         if case .handshakeCompleted = event as? TLSUserEvent { return completeHandshake() }
-        guard let event = event as? ChannelEvent, event == .inputClosed else { return }
+        if event as? ChannelEvent == .inputClosed { noteInputClosed() }
+    }
+    private func noteInputClosed() {
         ending.noteInputClosed()
         resume()
         guard !isClosed else { return }
@@ -208,6 +210,7 @@ package final class RespConnection: ChannelInboundHandler {
     func resume() {
         repeat {
             guard !isClosed else { return }
+            if ending.isPassing, !owesReply { return passOn() }
             // Its turn will come.
             if isWaitingForSink, ending.takesCommands { return write() }
             if stop == .none || hasRoom {
@@ -259,6 +262,24 @@ package final class RespConnection: ChannelInboundHandler {
         // This fails only on a channel that is closed already.
         try? channel.pipeline.syncOperations.addHandler(linger, position: .before(self))
         if channel.isActive, !channel.isWritable { boundUnread(channel) }
+    }
+
+    /// The client notices nothing: its login, its WATCH, its MULTI and its unread input go along.
+    private func passOn() {
+        guard let context, let next = loop.successor?.adopt(in: context, after: self) else {
+            ending.stopTakingCommands()
+            return end()
+        }
+        (next.name, next.library, next.isResp3, next.route.isLocal) = (name, library, isResp3, route.isLocal)
+        (next.login, next.transaction, next.isInTransaction) = (login, transaction, isInTransaction)
+        (next.input, next.output, next.skip) = (input, output, skip)
+        (next.isWaitingForRead, next.isWritable) = (isWaitingForRead, isWritable)
+        next.unread.received = unread.received
+        close()
+        context.pipeline.syncOperations.removeHandler(context: context, promise: nil)
+        if !isWritable { next.boundUnread(context.channel) }
+        next.endIfUserChanged()
+        if ending.isInputClosed { next.noteInputClosed() } else if context.channel.isActive { next.resume() }
     }
 
     /// The connection ends, whatever is under way on it.

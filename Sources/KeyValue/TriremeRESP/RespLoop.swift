@@ -48,6 +48,11 @@ package final class RespLoop: @unchecked Sendable {
     @exclusivity(unchecked) private var hasWaitingReads = false
     let provider: any RespClientProvider
     private(set) var isClosed = false
+    private var next: RespLoop?
+    /// The loop that has this one's port now, if it still runs.
+    var successor: RespLoop? { next.flatMap { $0.successor ?? ($0.isClosed ? nil : $0) } }
+    /// When the last page of a SCAN was asked for.
+    var scannedAt: NIODeadline?
     /// By how many copies are waited for.
     private var copies: [Int: RespCopies] = [:]
 
@@ -108,6 +113,24 @@ package final class RespLoop: @unchecked Sendable {
         try pipeline.addHandler(connection)
     }
 
+    /// Gives each connection to another loop on the same thread, between two commands.
+    package func pass(to next: RespLoop) {
+        guard (admission == nil) == (next.admission == nil) else { return }
+        self.next = next
+        next.scripts.add(scripts)
+        next.scannedAt = scannedAt
+        for connection in openConnections {
+            connection.ending.pass()
+            connection.resume()
+        }
+    }
+    func adopt(in context: ChannelHandlerContext, after former: RespConnection) -> RespConnection {
+        let connection = makeConnection(id: shared.accepted.add(1, ordering: .relaxed).newValue)
+        if former.login.hasPlace { shared.connections.add(1, ordering: .relaxed) }
+        // This fails only once the former one has left the pipeline.
+        try? context.pipeline.syncOperations.addHandler(connection, position: .after(former))
+        return connection
+    }
     /// Counts a connection toward `connectionsMaximum`. Returns false if no place is free.
     func takePlace() -> Bool {
         if shared.connections.add(1, ordering: .relaxed).newValue <= configuration.connectionsMaximum { return true }

@@ -28,6 +28,7 @@ struct RespScripts {
         byHash[hash] = script
         return (script, hash)
     }
+    mutating func add(_ others: RespScripts) { byHash.merge(others.byHash) { own, _ in own } }
     mutating func removeAll() { byHash = [:] }
 
     // MARK: Recognition

@@ -36,7 +36,7 @@ extension RespLoop {
     }
     /// Each connection ends behind the replies to the commands that it has submitted. Its later ones are not executed.
     package func stopTakingCommands() {
-        for connection in openConnections {
+        for connection in openConnections where !connection.ending.isPassing {
             connection.ending.stopTakingCommands()
             connection.resume()
         }

@@ -41,7 +41,7 @@ package final class RespServer: Sendable {
     ///   - patienceMilliseconds: how long a port is waited for that another process has: a replica that was just told to end may
     ///     still answer its last clients.
     ///   - threads: event loops, each with a client of its own. A node has one.
-    ///   - former: a node on the same event loop, whose port this server takes over.
+    ///   - former: a node on the same event loop, whose port and connections this server takes over.
     package init(
         host: String, otherHosts: [String] = [], port: Int, threads: Int = 1, provider: any RespClientProvider,
         configuration: RespConfiguration = RespConfiguration(), logger: Logger, patienceMilliseconds: Int = 5_000,
@@ -77,6 +77,7 @@ package final class RespServer: Sendable {
         (self.loops, self.sockets, self.port) = (loops, sockets, sockets.number ?? port)
         shared.port.store(self.port, ordering: .relaxed)
         shared.connectionsMaximum.store(configuration.connectionsMaximum, ordering: .relaxed)
+        for (old, new) in zip(former?.loops ?? [], loops) { try await old.eventLoop.submit { old.pass(to: new) }.get() }
         if configuration.keepsTime, let loop = self.loops.first { loop.eventLoop.execute { loop.startClock() } }
         logger.info(
             node?.isRedirector == true ? "RESP clients are sent to other nodes" : "RESP clients are served",

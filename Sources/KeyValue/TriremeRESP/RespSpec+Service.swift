@@ -35,6 +35,10 @@ extension RespSpec {
             "id number oldest-unanswered command [argument…]",
             "Executes a command, unless the session has executed that number"),
         RespSpec(
+            "session.exec", .special(.runInSession), -6, "write noscript", .innerFirst, since: "1.0.0",
+            "id number oldest-unanswered command key [argument…]",
+            "As SESSION.RUN, with its key at a fixed place for cluster libraries"),
+        RespSpec(
             "session.close", .special(.closeSession), 2, "write noscript", .none, since: "1.0.0", "id", "Ends a session"
         ),
     ]

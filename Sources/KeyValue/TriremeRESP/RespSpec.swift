@@ -25,12 +25,16 @@ struct RespSpec {
         case counted
         /// Those of the command that begins at the fourth argument.
         case inner
+        /// The same, but COMMAND names the inner command's first argument. For `inner`, a cluster library asks one node for the keys of
+        /// each call, and fails once that node is gone.
+        case innerFirst
 
         /// As COMMAND tells them. A negative one counts from the end; all are 0 where the places are not fixed.
         var places: (first: Int, last: Int, step: Int) {
             switch self {
             case .none, .counted, .inner: (0, 0, 0)
             case .one: (1, 1, 1)
+            case .innerFirst: (5, 5, 1)
             case .two: (1, 2, 1)
             case .all: (1, -1, 1)
             case .pairs: (1, -1, 2)

@@ -189,9 +189,10 @@ struct Serve: ParsableCommand {
         served.site.control.attach(control)
         var watch = HostWatch(host: member.id, announcer)
         var anyRuns: Bool { served.shards.isEmpty || served.shards.contains { $0.failure == nil || $0.isLeaving } }
-        // The command that has removed this host may be asking it.
         var leftAt: ContinuousClock.Instant?
-        while anyRuns, leftAt.map({ .now < $0 + .seconds(2) }) != false, signals.goesOn() {
+        // For a moment, the command that has removed this host may still be asking it.
+        var stays: Bool { leftAt.map { .now < $0 + .seconds(served.sharding.ports.awaitsScans() ? 600 : 2) } != false }
+        while anyRuns, stays, signals.goesOn() {
             if leftAt == nil, served.steward.hasLeft { leftAt = .now }
             control.serve(milliseconds: 100)
             watch.review(served.shards)

@@ -177,6 +177,11 @@ public final class RemoteClient: @unchecked Sendable {
     /// It holds for the entries that `collect` has not handed out yet. `nil` once the subscription has ended.
     package func progress(of tag: UInt64) -> FeedProgress? { conversation.progress(of: tag) }
 
+    func submit(_ request: HoldRequest, tag: UInt64) throws(TriremeError) {
+        try admit()
+        conversation.add(request, tag: tag)
+    }
+
     private func admit() throws(TriremeError) {
         guard !conversation.isClosed else { throw .clientIsClosed }
         if connector.refusal != nil { connector.refusal = nil }

@@ -68,7 +68,7 @@ public final class RemoteCluster: Sendable {
         try await reply(to: Call(query, deadline: nil, strength: strength, timeout: timeout))
     }
 
-    private func reply(to call: Call) async throws(TriremeError) -> Call.Reply {
+    func reply(to call: Call) async throws(TriremeError) -> Call.Reply {
         try await call.reply { thread.post(.call(call)) }
     }
 

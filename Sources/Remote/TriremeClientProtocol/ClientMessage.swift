@@ -17,6 +17,19 @@ package struct CommandHeader: Equatable {
     }
 }
 
+/// Makes or advances a hold, or releases it. It may be repeated.
+package struct HoldRequest: Equatable, Sendable {
+    package let name: String
+    package let kind: FeedKind
+    package var position: FeedPosition?
+    /// `nil` releases it.
+    package var boundBytes: Int?
+
+    package init(_ name: String, of kind: FeedKind, after position: FeedPosition?, boundBytes: Int?) {
+        (self.name, self.kind, self.position, self.boundBytes) = (name, kind, position, boundBytes)
+    }
+}
+
 /// What a client has connected for.
 package enum Purpose: Equatable, Sendable {
     case anyCluster
@@ -38,6 +51,8 @@ package enum ClientMessage {
     case unsubscribe(id: UInt64)
     /// Asks for ``ReplicaMessage/passed(id:time:)`` with a later time.
     case awaitTime(id: UInt64, time: UInt64)
+    /// One at a time.
+    case hold(HoldRequest)
 
     package init(kind: UInt32, body: UnsafeRawBufferPointer) throws(Malformed) {
         var fields = FieldReader(body)
@@ -63,7 +78,14 @@ package enum ClientMessage {
                 FeedStart(try fields.choice(of: FeedStart.Kind.allCases, "the start"), position: try fields.position()))
         case 8: self = .unsubscribe(id: try fields.u64())
         case 11: self = .awaitTime(id: try fields.u64(), time: try fields.u64())
-        default: throw Malformed("a message is of kind \(kind), and a client's kinds are 1 to 14")
+        case 15:
+            let (name, kind) = (try fields.text(), try fields.choice(of: FeedKind.allCases, "the feed"))
+            let (position, bound) = (try fields.position(), Int(clamping: try fields.u64()))
+            self = .hold(
+                HoldRequest(
+                    name, of: kind, after: position.cluster == ClusterID(high: 0, low: 0) ? nil : position,
+                    boundBytes: bound == 0 ? nil : bound))
+        default: throw Malformed("a message is of kind \(kind), and a client's kinds are 1 to 15")
         }
         try fields.finish()
     }
@@ -122,6 +144,13 @@ package enum ClientMessage {
                 out.append(UInt32(feed == .events ? 0 : 1))
                 out.append(start.kind.rawValue)
                 out.append(start.position)
+            }
+        case .hold(let request):
+            out.message(15) {
+                out.append(request.name)
+                out.append(UInt32(request.kind == .events ? 0 : 1))
+                out.append(request.position)
+                out.append(UInt64(request.boundBytes ?? 0))
             }
         case .unsubscribe(let id): out.message(8) { out.append(id) }
         case .awaitTime(let id, let time):

@@ -3,7 +3,9 @@ import TriremeConfiguration
 import TriremeRequests
 
 package enum ClientProtocol {
-    package static let version: UInt8 = 4
+    package static let version: UInt8 = 5
+    /// From this version on a client may make, advance and release holds.
+    package static let holdsVersion: UInt8 = 5
     /// From this version on a replica names the read that has crashed it.
     package static let fatalReadVersion: UInt8 = 4
     /// From this version on a typed client gets the schema, and a service's refusals are outcomes.

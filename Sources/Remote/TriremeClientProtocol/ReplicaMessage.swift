@@ -41,6 +41,8 @@ package enum ReplicaMessage {
     case refusal(RequestQueue, ServiceRefusal)
     /// Before a status: the replica has been in this read for long. Before a goodbye: it crashes in it.
     case fatalRead(FatalRead)
+    /// `nil`: it is done.
+    case holdOutcome(TriremeError?)
 
     private static let schemaWire: Wire<[ServiceSchema.Stored]> = TransactionCoding.wire()
     static let repliesKind: UInt32 = 19
@@ -81,8 +83,9 @@ package enum ReplicaMessage {
             }
             self = .schemas(schemas)
         case 28: self = .refusal(try Self.queue(&fields), try Self.refusal(&fields))
+        case 30: self = .holdOutcome(fields.rest.isEmpty ? nil : try fields.error())
         case 29: self = .fatalRead(FatalRead(length: Int(try fields.u32()), hash: try fields.u64()))
-        default: throw Malformed("a message is of kind \(kind), and a replica's kinds are 16 to 29")
+        default: throw Malformed("a message is of kind \(kind), and a replica's kinds are 16 to 30")
         }
         try fields.finish()
     }
@@ -167,6 +170,7 @@ package enum ReplicaMessage {
                 out.append(UInt32(read.length))
                 out.append(read.hash)
             }
+        case .holdOutcome(let failure): out.message(30) { if let failure { out.append(failure) } }
         case .map(let map): out.message(25) { out.append(map) }
         case .passed(let id, let time):
             out.message(26) {

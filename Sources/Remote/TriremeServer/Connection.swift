@@ -56,6 +56,8 @@ final class Connection {
     private let limits: ListenerLimits
     /// From its first subscription on.
     var feeds: FeedSender?
+    /// It ends with the connection, or it could undo what its client has done at another replica since.
+    var holdChange: Task<Void, Never>?
     /// Subscriptions that it has begun since the last tick.
     var newSubscriptions: Int = 0
     /// Queues that this replica no longer answers. The goodbye follows the outcomes of the others.
@@ -84,6 +86,7 @@ final class Connection {
         stage = next
         guard next == .leaving || next == .closed else { return }
         feeds.take()?.unsubscribeAll()
+        holdChange.take()?.cancel()
         uncheckedAt.take()?.count(uncheckedClients: -1)
         isHeld = false
     }
@@ -221,6 +224,18 @@ final class Connection {
     }
 
     // MARK: Subscriptions
+
+    func finishHold(_ failure: TriremeError?) {
+        holdChange = nil
+        guard stage == .open else { return }
+        if let failure, failure.isWorthRetrying || [.notSubmitted, .overloaded].contains(failure.code),
+            failure.code != .unsupportedVersion
+        {
+            sendElsewhere(because: failure)
+        } else {
+            send(.holdOutcome(failure))
+        }
+    }
 
     /// Moves entries to the output if that has room. Returns whether some may be left.
     func sendEntries() -> Bool {

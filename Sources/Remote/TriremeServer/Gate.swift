@@ -10,6 +10,7 @@ import TriremeClientProtocol
 /// A client that was let in.
 struct Caller: Sendable {
     var mayWrite: Bool = true
+    var user: UserMark?
     /// False once its user was removed or changed.
     var isCurrent: @Sendable () -> Bool = { true }
 }
@@ -67,7 +68,10 @@ enum Admission: Sendable {
             switch verdict {
             case .admitted(let user) where user.permission < least: .refused
             case .admitted(let user):
-                .admitted(Caller(mayWrite: user.permission >= .write) { [access] in access.isCurrent(user) })
+                .admitted(
+                    Caller(mayWrite: user.permission >= .write, user: .named(user.name)) { [access] in
+                        access.isCurrent(user)
+                    })
             case .refused: .refused
             case .busy: .busy
             }

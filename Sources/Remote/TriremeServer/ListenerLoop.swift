@@ -85,6 +85,10 @@ final class ListenerLoop: @unchecked Sendable {
 
     func stop() { isStopped = true }
     func touch(id: UInt64) { connections[id].map(touch) }
+    func finishHold(id: UInt64, _ failure: TriremeError?) {
+        connections[id]?.finishHold(failure)
+        touch(id: id)
+    }
     func settle(id: UInt64, _ verdict: Admission) {
         guard let connection = connections[id] else { return }
         if reception.settle(connection, verdict, at: signpost) { served?.bulletin.welcome(connection) }

@@ -7,6 +7,9 @@ final class Requests {
     private static let readOnly: TriremeError = TriremeError(
         .notPermitted, "this user may only read, and a command needs the permission write: ask for a user that has it")
 
+    /// After that the client asks another replica.
+    private static var holdTimeout: Duration { .seconds(5) }
+
     private let replica: Replica
     private let mailbox: Mailbox
     private let commands: SharedClient
@@ -47,14 +50,10 @@ final class Requests {
                 let id = CommandID(
                     session: SessionID(cluster: cluster, number: header.session), number: header.number &+ UInt64(done),
                     oldestUnanswered: header.oldestUnanswered)
-                guard items.each > 0, !connection.claimsRanges else {
-                    try client.submit(
-                        first(of: items, from: connection, isQuery: false), id: header.session == 0 ? nil : id,
-                        deadline: deadline, tag: 0)
-                    return 1
-                }
+                let each = connection.claimsRanges ? 0 : items.each
                 return try client.submit(
-                    items.bytes, each: items.each, id: header.session == 0 ? nil : id, deadline: deadline, tag: 0)
+                    each > 0 ? items.bytes : first(of: items, from: connection, isQuery: false), each: each,
+                    id: header.session == 0 ? nil : id, deadline: deadline, from: connection.caller.user)
             }
         case .reads(let strength, let items):
             connection.readQueue = RequestQueue(strength)
@@ -89,6 +88,7 @@ final class Requests {
             if let newest = try feeds.subscribe(id: id, to: kind, from: start, of: replica, older: connection.older) {
                 connection.send(.subscribed(id: id, after: newest))
             }
+        case .hold(let request): try order(request, from: connection)
         case .unsubscribe(let id): connection.feeds?.unsubscribe(id: id)
         case .awaitTime(let id, let time): connection.feeds?.ask(id: id, beyond: time)
         }
@@ -110,6 +110,31 @@ final class Requests {
             return replica.host.schemas?.types.range(request, isQuery)
         }
     }
+    private func order(_ request: HoldRequest, from connection: Connection) throws(Malformed) {
+        guard connection.holdChange == nil else {
+            throw Malformed("a hold came before the outcome of the last one")
+        }
+        guard connection.caller.mayWrite else {
+            return connection.finishHold(
+                TriremeError(
+                    .notPermitted,
+                    "this user may only read, and a hold needs the permission write: ask for a user that has it"))
+        }
+        connection.holdChange = Task { [replica, mailbox, owner = connection.id] in
+            var failure: TriremeError?
+            do throws(TriremeError) {
+                if let bound = request.boundBytes {
+                    _ = try await replica.hold(
+                        request.name, of: request.kind, after: request.position, atMostBytes: bound,
+                        timeout: Requests.holdTimeout)
+                } else {
+                    try await replica.releaseHold(request.name, timeout: Requests.holdTimeout)
+                }
+            } catch { failure = error }
+            mailbox.post { [failure] in $0.finishHold(id: owner, failure) }
+        }
+    }
+
     private static func tellOfCrash(_ pointer: UnsafeMutableRawPointer?) {
         guard let connection = pointer.map({ Unmanaged<Connection>.fromOpaque($0).takeUnretainedValue() }) else {
             return

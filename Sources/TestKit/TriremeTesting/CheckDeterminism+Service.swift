@@ -27,13 +27,14 @@ public func checkDeterminism<Service: ReplicatedService>(
         function: function, file: file, line: line)
 }
 
-/// As the form with `commands:`, and with sessions, and with waits in which timers fire.
+/// As the form with `commands:`, and with sessions, and with waits in which timers fire. `users` names the user of each session that has one.
 public func checkDeterminism<Service: ReplicatedService>(
-    _ make: @escaping () -> Service, steps: [DeterminismStep<Service.Command>], versions: ClosedRange<Int>? = nil,
+    _ make: @escaping () -> Service, steps: [DeterminismStep<Service.Command>], users: [UInt64: String] = [:],
+    versions: ClosedRange<Int>? = nil,
     inSecondProcess: Bool = true, function: String = #function, file: String = #fileID, line: Int = #line
 ) throws {
     try DefaultedHooks.reporting { _ in
-        try DeterminismCheck(Blueprint(service: make), steps: encode(steps), versions: versions)
+        try DeterminismCheck(Blueprint(service: make), steps: encode(steps), versions: versions, users: users)
             .run(at: CallSite(function: function, file: file, line: line), inSecondProcess: inSecondProcess)
     }
 }
@@ -49,15 +50,18 @@ public func checkDeterminism<Service: PartitionedService>(
         inSecondProcess: inSecondProcess, function: function, file: file, line: line)
 }
 
-/// Checks a partitioned service with sessions, and with waits in which timers fire.
+/// Checks a partitioned service with sessions, and with waits in which timers fire. `users` names the user of each session that has one.
 public func checkDeterminism<Service: PartitionedService>(
     _ make: @escaping (Int) -> Service, partitions: Int, steps: [DeterminismStep<Service.Command>],
+    users: [UInt64: String] = [:],
     versions: ClosedRange<Int>? = nil, inSecondProcess: Bool = true, function: String = #function,
     file: String = #fileID, line: Int = #line
 ) throws {
     try DefaultedHooks.reporting { _ in
-        try DeterminismCheck(Blueprint(partitions: partitions, service: make), steps: encode(steps), versions: versions)
-            .run(at: CallSite(function: function, file: file, line: line), inSecondProcess: inSecondProcess)
+        try DeterminismCheck(
+            Blueprint(partitions: partitions, service: make), steps: encode(steps), versions: versions, users: users
+        )
+        .run(at: CallSite(function: function, file: file, line: line), inSecondProcess: inSecondProcess)
     }
 }
 

@@ -22,12 +22,13 @@ public func checkDeterminism<Machine: StateMachine & ~Copyable>(
         .run(at: CallSite(function: function, file: file, line: line), inSecondProcess: inSecondProcess)
 }
 
-/// As the form with `commands:`, and with sessions, and with waits in which timers fire.
+/// As the form with `commands:`, and with sessions, and with waits in which timers fire. `users` names the user of each session that has one.
 public func checkDeterminism<Machine: StateMachine & ~Copyable>(
-    _ make: @escaping () -> Machine, steps: [DeterminismStep<[UInt8]>], versions: ClosedRange<Int>? = nil,
+    _ make: @escaping () -> Machine, steps: [DeterminismStep<[UInt8]>], users: [UInt64: String] = [:],
+    versions: ClosedRange<Int>? = nil,
     inSecondProcess: Bool = true, function: String = #function, file: String = #fileID, line: Int = #line
 ) throws {
-    try DeterminismCheck(Blueprint(make), steps: steps, versions: versions)
+    try DeterminismCheck(Blueprint(make), steps: steps, versions: versions, users: users)
         .run(at: CallSite(function: function, file: file, line: line), inSecondProcess: inSecondProcess)
 }
 
@@ -42,12 +43,13 @@ public func checkDeterminism<Machine: PartitionedStateMachine & ~Copyable>(
     .run(at: CallSite(function: function, file: file, line: line), inSecondProcess: inSecondProcess)
 }
 
-/// Checks a partitioned state machine with sessions, and with waits in which timers fire.
+/// Checks a partitioned state machine with sessions, and with waits in which timers fire. `users` names the user of each session that has one.
 public func checkDeterminism<Machine: PartitionedStateMachine & ~Copyable>(
     _ make: @escaping (Int) -> Machine, partitions: Int, steps: [DeterminismStep<[UInt8]>],
+    users: [UInt64: String] = [:],
     versions: ClosedRange<Int>? = nil, inSecondProcess: Bool = true, function: String = #function,
     file: String = #fileID, line: Int = #line
 ) throws {
-    try DeterminismCheck(Blueprint(partitions: partitions, make), steps: steps, versions: versions)
+    try DeterminismCheck(Blueprint(partitions: partitions, make), steps: steps, versions: versions, users: users)
         .run(at: CallSite(function: function, file: file, line: line), inSecondProcess: inSecondProcess)
 }

@@ -17,6 +17,24 @@ import TriremeRuntime
         Envelope(deadline: Envelope.localDeadlineBit | (replica.now / 1_000 + microseconds))
     }
 
+    @Test func eachRunKeepsItsUserWhateverSharesItsBatch() throws {
+        var random = CoreRandom(seed: 7)
+        let users = (0..<60).map { _ in
+            UserMark.named(String(repeating: "u", count: [0, 1, 4, 5, 64][Int(random.below(5))]))
+        }
+        for user in users {
+            var envelope = timely
+            envelope.user = user
+            client.send(one, envelope)
+        }
+        var found: [String?] = []
+        for batch in replica.sealAll() {
+            var table = try #require(RunTable(UnsafeRawBufferPointer(batch.payload)))
+            while let run = table.next() { found += repeatElement(run.envelope.user?.text, count: run.count) }
+        }
+        #expect(found == users.map { $0?.text })
+    }
+
     @Test func anEnvelopeWaitsForTheClusterVersionAndLaterCommandsWaitBehindIt() {
         tell(.pending(nil))
         for key in 1...3 as ClosedRange<UInt8> { client.send(Scribe.command(key), key == 2 ? timely : nil) }

@@ -4,6 +4,7 @@ import Testing
 import Trireme
 import TriremeAccess
 import TriremeClient
+import TriremeServer
 
 @Suite(.serialized, .timeLimit(.minutes(5))) struct RemoteAccessTests {
     private let cluster = TestCluster(members: 1, durability: .memory)
@@ -68,6 +69,45 @@ import TriremeClient
         #expect(await #expect(throws: TriremeError.self) { try await reader.submit([]) }?.code == .notPermitted)
         #expect(try await reader.read([200]).count == 8 + 200 << 12)
         #expect(try await reader.events(after: nil).first { _ in true }.map { tally($0.value) } == 1)
+    }
+
+    private struct Caller: ReplicatedService {
+        var count = 0
+        mutating func execute(_ command: [UInt8], in context: inout Context) -> String { context.user ?? "-" }
+    }
+
+    @Test func aServiceLearnsWhoSentACommand() async throws {
+        try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
+        let names = ["a", String(repeating: "b", count: 64)]
+        for name in names { try addUser(name, .write, secret: name + name) }
+        (cluster.configuration.usersFile, cluster.configuration.execution) = (folder + "/users", .split)
+        let local = try await cluster.start(0, format: true, service: Caller())
+        cluster.listeners[0] = try cluster.replicas[0]!.listen(on: "127.0.0.1:0")
+        try await withThrowingDiscardingTaskGroup { group in
+            for name in names {
+                var settings = cluster.settings
+                (settings.user, settings.secret) = (name, name + name)
+                let remote = try await RemoteService<Caller>(settings)
+                let around = cluster.configuration.batchBytes
+                for length in Array(0..<50) + stride(from: around - 300, to: around, by: 4) + [
+                    cluster.configuration.maximumCommandBytes - 16
+                ] {
+                    group.addTask {
+                        let reply = try await remote.submit([UInt8](repeating: 1, count: length))
+                        #expect(reply == name)
+                    }
+                }
+            }
+        }
+        #expect(try await local.submit([]) == "-")
+    }
+
+    @Test func aReaderMakesNoHold() async throws {
+        try await start(tls: false)
+        var settings = cluster.settings
+        (settings.user, settings.secret) = ("reader", "readerreader")
+        let hold = try RemoteHold("audit", atMostBytes: 1 << 20, settings)
+        #expect(await #expect(throws: TriremeError.self) { try await hold.keep(after: nil) }?.code == .notPermitted)
     }
 
     @Test func eachWrongCredentialIsNamed() async throws {

@@ -28,7 +28,10 @@ import TriremeServer
                     return (remote.map.shard(of: ShardKey(task)), counts)
                 }
             }
-            while tally(try await remote.read([], key: cluster.key(in: 0), .local)) < 100 {}
+            // A new shard has sessions only once it has heard every member.
+            for shard in 0..<2 {
+                while tally(try await remote.read([], key: cluster.key(in: shard), .local)) < 100 {}
+            }
             cluster.kill(host: 0)
             return try await group.reduce(into: [[UInt64]](repeating: [], count: 2)) { $0[$1.0] += $1.1 }
         }

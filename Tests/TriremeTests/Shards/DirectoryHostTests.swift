@@ -58,6 +58,20 @@ extension ShardHostTests {
                 await thrown { try await restarted.raw.change(.removeShard(1)) }?.message.contains("last one") == true)
         }
 
+        @Test func aRemoteHoldReachesAShardThatWasJustAdded() async throws {
+            let cluster = try Hosts(3, shards: [[0], [1]])
+            let hosts = try await cluster.found(Bank())
+            let hold = try RemoteHold(
+                "audit", atMostBytes: 1 << 20, RemoteSettings(addresses: cluster.configuration.guideAddresses))
+            try await hold.keep(after: nil)
+            #expect(try await DirectoryExamples.grow(hosts[2]) == 2)
+            let added = try #require(hosts[2].raw.replicas[2])
+            let position = try #require(added.feedBounds()).newest
+            try await hold.keep(after: position)
+            #expect(try await added.holds().map(\.position) == [position])
+            #expect(try await hosts[0].raw.replicas[0]?.holds().map(\.name) == ["audit"])
+        }
+
         @Test func aHoldKeepsAShardAndAFeedNeverSkipsItsEvents() async throws {
             let cluster = try Hosts(1, shards: [[0], [0]])
             let host = try await cluster.found(Vault())[0]

@@ -39,7 +39,7 @@ import TriremeShards
         report.members[1].isDisputed = true
         #expect(doubt(about: 0) == .differs)
         (report.members[1].state, report.members[1].isDisputed) = (Comparison(), false)
-        #expect(doubt(about: 0) == .isNotCompared)
+        #expect(doubt(about: 0) == .othersAreSilent)
         report.members[1].state = equal
         #expect(doubt(about: 0) == nil)
     }

@@ -58,12 +58,12 @@ public final class Agent: Sendable {
     /// Ends the agent, and waits for its last call. On the reactor's own thread it does not wait, nor for a replica that its stop has left behind.
     public func stop() { stop(waitsForAbandoned: false) }
 
-    package func stop(waitsForAbandoned: Bool) {
+    package func stop(waitsForAbandoned: Bool, waits: Bool = true) {
         // A child of fork has no reactor.
         guard getpid() == process else { return }
         seat.isStopped.store(true, ordering: .releasing)
         wake()
-        while !hasEnded, !reactor.isCurrent, waitsForAbandoned || !ending.isAbandoned { usleep(100) }
+        while waits, !hasEnded, !reactor.isCurrent, waitsForAbandoned || !ending.isAbandoned { usleep(100) }
     }
 }
 

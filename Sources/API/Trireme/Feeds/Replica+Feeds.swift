@@ -67,6 +67,11 @@ extension Replica {
         return host.feeds.board.facts.holds.map { FeedHold($0, at: self) }
     }
 
+    /// It is no error if there is no such hold.
+    package func releaseHold(_ name: String, timeout: Duration? = nil) async throws(TriremeError) {
+        try await holds(timeout: timeout).first { $0.name.utf8.elementsEqual(name.utf8) }?.release(timeout: timeout)
+    }
+
     /// Orders empty batches until the feeds have passed a time beyond this one, or the task is cancelled. It waits while the cluster cannot order.
     ///
     /// - Throws: `stopped`, `unsupportedVersion`.

@@ -1,4 +1,5 @@
 // Messages name the flags and commands of `trireme`. An embedder has parameters and methods instead.
+import Glibc
 
 package enum Wording: Sendable {
     case command
@@ -55,7 +56,9 @@ package enum Wording: Sendable {
     package func of(_ text: String) -> String {
         guard case .library(let directory) = self else { return text }
         func translated(_ part: Substring) -> Substring {
-            Self.phrases.reduce(part) { $0.replacing($1.command, with: $1.library) }
+            Self.phrases.reduce(String(part)) {
+                strstr($0, $1.command) == nil ? $0 : $0.replacing($1.command, with: $1.library)
+            }[...]
         }
         guard translated(directory[...]) != directory else { return String(translated(text[...])) }
         return text.split(separator: directory, omittingEmptySubsequences: false).map(translated)

@@ -39,11 +39,7 @@ extension Client {
     public mutating func submit(
         _ commands: UnsafeRawBufferPointer, each length: Int, id: CommandID?, deadline: Deadline? = nil, tag: UInt64
     ) throws(TriremeError) -> Int {
-        guard id != nil || deadline != nil else { return try submit(commands, each: length, tag: tag) }
-        try check(commands.count, each: length)
-        let (taken, refusal) = base.submit(commands, each: length, try Envelope(id, deadline, in: cluster), tag: tag)
-        if let refusal { throw TriremeError(refusal) }
-        return taken
+        try submit(commands, each: length, Envelope(id, deadline, in: cluster), tag: tag)
     }
 
     /// Submits commands of one length that belong to any sessions, as a gateway with many clients has them. Their tags count up.
@@ -99,6 +95,34 @@ extension Client {
         send(tag: tag, body) { (client) throws(TriremeError) in
             try client.submit(command, id: id, deadline: deadline, tag: tag)
         }
+    }
+
+    /// Submits a remote client's commands of one length, or a single command for the length 0. Returns how many.
+    package mutating func submit(
+        _ commands: UnsafeRawBufferPointer, each length: Int, id: CommandID?, deadline: Deadline?, from user: UserMark?
+    ) throws(TriremeError) -> Int {
+        var envelope = try Envelope(id, deadline, in: cluster)
+        if let user {
+            guard let takesUsers = port.takesUsers else {
+                throw TriremeError(.unavailable, "this replica does not know the cluster version yet: try again")
+            }
+            envelope.user = takesUsers ? user : nil
+        }
+        guard length > 0 else {
+            try submit(commands, envelope, tag: 0)
+            return 1
+        }
+        return try submit(commands, each: length, envelope, tag: 0)
+    }
+
+    private mutating func submit(
+        _ commands: UnsafeRawBufferPointer, each length: Int, _ envelope: Envelope, tag: UInt64
+    ) throws(TriremeError) -> Int {
+        guard envelope != Envelope() else { return try submit(commands, each: length, tag: tag) }
+        try check(commands.count, each: length)
+        let (taken, refusal) = base.submit(commands, each: length, envelope, tag: tag)
+        if let refusal { throw TriremeError(refusal) }
+        return taken
     }
 
     // MARK: Opening and closing

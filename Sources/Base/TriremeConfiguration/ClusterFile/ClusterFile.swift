@@ -189,6 +189,11 @@ package enum ClusterFile {
         read.level = file.int("level")
         read.onDivergence = try file.choice("onDivergence", default: read.onDivergence)
         read.readmission = try file.choice("readmit", default: read.readmission)
+        read.acceptsLossyRestore = file.bool("acceptsLossyRestore") ?? read.acceptsLossyRestore
+        read.skipsLostCommands = file.bool("skipsLostCommands") ?? read.skipsLostCommands
+        read.strictReplies = file.bool("strictReplies") ?? read.strictReplies
+        read.maximumReplyBytes = file.int("maximumReplyBytes") ?? read.maximumReplyBytes
+        read.placement = try placement(file)
         read.keyFile = file.path("keyFile", in: folder)
         if file.string("encryption") != nil {
             read.encryption = try file.choice("encryption", default: Configuration.Encryption.off)
@@ -196,6 +201,18 @@ package enum ClusterFile {
         read.usersFile = file.path("usersFile", in: folder)
         read.tls = tls(file.scoped(to: "tls"), folder: folder)
         return read
+    }
+
+    private static func placement(_ file: ClusterSettings) throws(TriremeError) -> ThreadPlacement {
+        let pins = file.bool("pinThreads") ?? true
+        guard let cpus = file.integers("pinnedCPUs") else { return pins ? .automatic : .unpinned }
+        guard pins else { throw invalid("pinnedCPUs names CPUs, and pinThreads is false: take one of the two out") }
+        guard let reactor = cpus.first, cpus.allSatisfy({ $0 >= 0 }) else {
+            throw invalid(
+                "pinnedCPUs is \(cpus); the reactor's CPU is needed, and then one for each thread that executes, such as [3, 4]"
+            )
+        }
+        return .pinned(reactor: reactor, execution: Array(cpus.dropFirst()))
     }
 
     private static func tls(_ file: ClusterSettings, folder: String) -> Configuration.TLS? {

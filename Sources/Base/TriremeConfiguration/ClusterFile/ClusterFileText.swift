@@ -110,6 +110,9 @@ package enum ClusterFileText {
         if configuration.allowMemoryFileSystem {
             all.append(.init(name: "allowMemoryFileSystem", value: .bool(true)))
         }
+        if configuration.strictReplies { all.append(.init(name: "strictReplies", value: .bool(true))) }
+        // A member's CPUs, and its consent to a loss, must not pass to the members that get this file.
+        if configuration.placement == .unpinned { all.append(.init(name: "pinThreads", value: .bool(false))) }
         if configuration.isOperable { all.append(.init(name: "operable", value: .bool(true))) }
         if let keyFile = configuration.keyFile { all.append(.init(name: "keyFile", value: .string(keyFile))) }
         if let encryption = configuration.encryption {
@@ -149,6 +152,9 @@ package enum ClusterFileText {
         var all = configuration.storeMebibytes.map { [JSON.Member(name: "storeMebibytes", value: .integer($0))] } ?? []
         if configuration.replyBudgetMebibytes != usual.replyBudgetMebibytes {
             all.append(.init(name: "replyBudgetMebibytes", value: .integer(configuration.replyBudgetMebibytes)))
+        }
+        if configuration.maximumReplyBytes != usual.maximumReplyBytes {
+            all.append(.init(name: "maximumReplyBytes", value: .integer(configuration.maximumReplyBytes)))
         }
         guard sessions != usual.sessions else { return all }
         let limits: JSON = .members([

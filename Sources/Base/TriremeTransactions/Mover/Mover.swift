@@ -29,10 +29,6 @@ public struct MoveProgress: Sendable, Equatable {
 }
 
 package struct Mover: Sendable {
-    /// Ranges move together up to about this size.
-    private static var usualBytes: Int { 256 << 10 }
-    /// After a stream of this size, fewer walks are worth more than small steps.
-    private static var longWalkBytes: Int { 4 << 20 }
     /// Each step of a survey is short. So many of them share a round trip.
     private static var surveySteps: Int { 4 }
     /// A move gives up when nothing has moved for so long.
@@ -58,10 +54,10 @@ package struct Mover: Sendable {
         async throws(TriremeError) -> MoveProgress
     {
         guard rounds.router.atlas[target] != nil else { throw rounds.router.map.unknown(target) }
-        var (progress, count, movedAt) = (earlier, 1, ContinuousClock.now)
+        var (progress, movedAt) = (earlier, ContinuousClock.now)
         progress.copiedBytes = 0
-        var (source, isStreamed, longAttempts) = (Int?.none, false, 0)
-        var (watch, canBeLean, isPlain, mayGrow) = (IdleWatch([], rounds), false, false, true)
+        var (source, longAttempts, watch) = (Int?.none, 0, IdleWatch([], rounds))
+        var size = ChunkSize(isStreamed: false, canBeLean: false)
         try await checkCanMove(target)
         do { try await checkIsOnlyOneWithItsNumber() } catch {
             // The first shard may be lost, and has no part in this move.
@@ -91,41 +87,29 @@ package struct Mover: Sendable {
                 try Self.checkCancellation()
                 if source != owner {
                     try await checkCanMove(owner)
-                    isStreamed = try await canStream(from: owner)
-                    canBeLean = isStreamed ? try await haveLeanStreams([owner, target]) : false
+                    let isStreamed = try await canStream(from: owner)
+                    let canBeLean = isStreamed ? try await haveLeanStreams([owner, target]) : false
                     if !isStreamed { try await survey(KeyRanges(own), at: owner) }
-                    (source, movedAt, count) = (owner, .now, isStreamed ? RangeMove.rangesMaximum : 1)
+                    (source, movedAt, size) = (owner, .now, ChunkSize(isStreamed: isStreamed, canBeLean: canBeLean))
                     watch = IdleWatch([owner, target], rounds)
                     continue
                 }
-                let chunk = KeyRanges(spans: Array(KeyRanges(own.prefix(count)).spans.prefix(RangeMove.rangesMaximum)))
+                let chunk = KeyRanges(
+                    spans: Array(KeyRanges(own.prefix(size.count)).spans.prefix(RangeMove.rangesMaximum)))
                 let request = RangeMove.Request(id: .random(), source: owner, target: target, ranges: chunk)
-                let streaming = StreamCopy.Terms(
-                    isLean: !exchange(&isPlain, with: false) && canBeLean, pace: pace, shards: watch
-                ) { [progress] in
+                let streaming = StreamCopy.Terms(isLean: size.isLean, pace: pace, shards: watch) { [progress] in
                     var present = progress
-                    present.copiedBytes = $0
+                    (present.copiedBytes, present.obstacle) = ($0, $1)
                     tell?(present)
                 }
-                switch try await Transfer(
-                    coordinator, request, streaming: isStreamed ? streaming : nil
-                ).run() {
-                case .needsPlainStream: (isPlain, count, movedAt) = (true, min(count, RangeMove.rangesMaximum), .now)
-                case .refused(.noMemory, _) where chunk.count > RangeMove.rangesMaximum:
-                    (mayGrow, count, movedAt) = (false, RangeMove.rangesMaximum, .now)
+                let result = try await Transfer(coordinator, request, streaming: size.isStreamed ? streaming : nil)
+                    .run()
+                let isAvoided = size.note(result, ofRanges: chunk.count, isIdle: watch.areIdle())
+                switch result {
+                case .refused where isAvoided, .needsPlainStream: movedAt = .now
                 case .moved(let bytes, let frozen):
                     progress.note(ranges: chunk.count, bytes: bytes, frozen: frozen)
                     (movedAt, longAttempts) = (.now, 0)
-                    let usual =
-                        isStreamed ? 2 * count : min(4 * chunk.count, chunk.count * Self.usualBytes / max(1, bytes))
-                    count = max(1, min(RangeMove.rangesMaximum, usual))
-                    if canBeLean, mayGrow, chunk.count >= RangeMove.rangesMaximum, bytes > Self.longWalkBytes,
-                        watch.areIdle()
-                    {
-                        count = RangeMove.leanRangesMaximum
-                    }
-                case .refused(.tooLarge, _) where chunk.count > 1, .refused(.outrun, _) where chunk.count > 1:
-                    (count, movedAt) = ((chunk.count + 3) / 4, .now)
                 case .refused(.busy, _):
                     progress.obstacle = "other ranges are leaving shard \(owner)"
                     try? await Task.sleep(for: .milliseconds(100))

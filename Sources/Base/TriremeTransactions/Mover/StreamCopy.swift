@@ -6,8 +6,8 @@ struct StreamCopy {
         let isLean: Bool
         let pace: MovePace
         let shards: IdleWatch
-        /// Gets the bytes so far.
-        let tell: @Sendable (Int) -> Void
+        /// Gets the bytes so far, and what the copy waits for.
+        let tell: @Sendable (Int, String?) -> Void
     }
 
     /// Well below the time after which a host abandons the stream, unless the shard cannot order that either.
@@ -27,7 +27,7 @@ struct StreamCopy {
     private var pace: StreamPace = StreamPace()
     /// At full speed, the source makes the next piece while the target takes the last one.
     private var readsAhead: Bool = false
-    private var readAhead: Task<StreamPiece?, Never>?
+    private var readAhead: StreamPiece?
 
     init(_ stream: RangeStream, through rounds: TransactionRounds, _ terms: Terms) {
         (self.stream, self.rounds, self.terms) = (stream, rounds, terms)
@@ -54,11 +54,12 @@ struct StreamCopy {
                     return refusal
                 }
             } catch {
-                readAhead.take()?.cancel()
                 // A read and a fragment may both be repeated, and an election must not cost the whole copy.
                 guard !isFrozen, TransactionRounds.passing.contains(error.code), .now < triedSince + Self.retryTimeout,
                     (try? await Task.sleep(for: .milliseconds(50))) != nil
                 else { throw error }
+                let silent = unconfirmed == nil ? stream.request.source : stream.request.target
+                terms.tell(bytes, "shard \(silent) does not answer: check that it has its quorum")
                 continue
             }
             if !isFrozen { confirmChanges() }
@@ -89,7 +90,7 @@ struct StreamCopy {
         let piece: StreamPiece
         if let unconfirmed {
             piece = unconfirmed
-        } else if let ready = await readAhead.take()?.value {
+        } else if let ready = readAhead.take() {
             piece = ready
         } else {
             piece = try await Self.read(stream, from: cursor, bytes: wanted, rounds)
@@ -99,9 +100,8 @@ struct StreamCopy {
         case .piece(let contents, let next, let unread):
             unconfirmed = piece
             // ◆ The freeze follows a piece that has seen all, and no piece from before it may count as its last read.
-            if readsAhead, !next.hasSeenAll {
-                readAhead = Task { [stream, rounds] in try? await Self.read(stream, from: next, bytes: wanted, rounds) }
-            }
+            let (stream, rounds, asksForNext) = (stream, rounds, readsAhead && !next.hasSeenAll)
+            async let following = asksForNext ? try? Self.read(stream, from: next, bytes: wanted, rounds) : nil
             let fragments = StreamFragment.all(of: contents, piece: pieces, in: stream)
             if let refusal = try await rounds.sendAll(fragments.map { .stream(.fragment($0)) }, to: target) {
                 return .refused(refusal, shard: target)
@@ -109,7 +109,8 @@ struct StreamCopy {
             (pieces, bytes) = (pieces + (contents.isEmpty ? 0 : 1), bytes + contents.count)
             // A piece that was read long ago says nothing of the present.
             (cursor, backlog, unconfirmed) = (next, isRepeated ? max(1, unread) : unread, nil)
-            terms.tell(bytes)
+            terms.tell(bytes, nil)
+            readAhead = await following
             return nil
         }
     }

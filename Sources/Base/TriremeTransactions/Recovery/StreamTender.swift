@@ -42,7 +42,8 @@ final class StreamTender: Sendable {
         let watch = IdleWatch([shard], rounds)
         while case let begin = ContinuousClock.now, (try? await rounds.send(.clear, to: shard)) == .waiting {
             if watch.areIdle() {
-                _ = try? await rounds.sendAll(Array(repeating: .stream(.clear), count: 8), to: shard)
+                _ = try? await rounds.sendAll(
+                    Array(repeating: .stream(.clear), count: Transfer.piecesInFlight), to: shard)
             } else {
                 try? await Task.sleep(for: StreamPace.pause(after: begin.duration(to: .now)))
             }

@@ -43,7 +43,7 @@ typedef struct trireme_agent_options {
 int trireme_start_agent(trireme_replica *replica, const trireme_agent_options *options, trireme_agent **agent, trireme_error *error);
 /* Asks for a call soon. Any thread. */
 int trireme_wake_agent(trireme_agent *agent, trireme_error *error);
-/* Ends the agent, and waits for its last call. On the replica's own thread it does not wait, and the last call comes later. */
+/* Ends the agent, and waits for its last call. In a callback it does not wait, and the last call comes later. */
 void trireme_agent_free(trireme_agent *agent);
 
 #ifdef __cplusplus

@@ -28,6 +28,9 @@ typedef struct trireme_backup_summary {
 /* Writes a new file while the cluster works. It has every command that was acknowledged before the call, and appears when it is whole.
  * After timeout_ms the call returns TRIREME_STOPPED, and leaves no file. `summary` may be NULL. */
 int trireme_backup(trireme_replica *replica, const trireme_backup_file *file, int32_t timeout_ms, trireme_backup_summary *summary, trireme_error *error);
+/* Writes a snapshot, so that the next start has less to execute, and waits until it is durable. `slot` may be NULL.
+ * After timeout_ms the call returns TRIREME_STOPPED, and the snapshot goes on. */
+int trireme_snapshot(trireme_replica *replica, int32_t timeout_ms, uint64_t *slot, trireme_error *error);
 /* Reads a whole backup, and checks it. `summary` may be NULL. */
 int trireme_verify_backup(const trireme_backup_file *file, trireme_backup_summary *summary, trireme_error *error);
 /* Makes the directory of a member of a new cluster, whose ID is a summary's new_cluster. It uses the options' cluster file, `id` and

@@ -5,7 +5,7 @@ import Trireme
 var mostBytes: Int { 1 << 30 }
 
 @inline(__always)
-func required<Pointer>(_ pointer: Pointer?, _ name: StaticString) throws(TriremeError) -> Pointer {
+package func required<Pointer>(_ pointer: Pointer?, _ name: StaticString) throws(TriremeError) -> Pointer {
     guard let pointer else { throw isNull(name) }
     return pointer
 }
@@ -24,7 +24,7 @@ func areBytes(_ data: UnsafeRawPointer?, _ length: Int) -> Bool {
     UInt(bitPattern: length) <= UInt(mostBytes) && (data != nil || length == 0)
 }
 @inline(__always)
-func bytes(_ data: UnsafeRawPointer?, _ length: Int, of name: StaticString) throws(TriremeError)
+package func bytes(_ data: UnsafeRawPointer?, _ length: Int, of name: StaticString) throws(TriremeError)
     -> UnsafeRawBufferPointer
 {
     guard areBytes(data, length) else { throw wrongBytes(data, length, of: name) }
@@ -46,7 +46,7 @@ private func wrongBytes(_ data: UnsafeRawPointer?, _ length: Int, of name: Stati
 }
 
 /// The case that a constant of trireme.h stands for.
-func choice<Case>(_ number: UInt32, _ name: StaticString, among cases: [Case]) throws(TriremeError) -> Case {
+package func choice<Case>(_ number: UInt32, _ name: StaticString, among cases: [Case]) throws(TriremeError) -> Case {
     guard number < cases.count else {
         throw .argument("\(name) is \(number); a constant of trireme.h from 0 to \(cases.count - 1) is needed")
     }
@@ -54,14 +54,14 @@ func choice<Case>(_ number: UInt32, _ name: StaticString, among cases: [Case]) t
 }
 
 @inline(__always)
-func check(flags: UInt32, known: Int, of name: StaticString) throws(TriremeError) {
+package func check(flags: UInt32, known: Int, of name: StaticString) throws(TriremeError) {
     guard Int(flags) & ~known == 0 else {
         throw .argument(
             "the flags of \(name) are \(flags), and this library knows only the bits of \(known): clear the others")
     }
 }
 
-func text(_ string: UnsafePointer<CChar>?) -> String? { string.map { String(cString: $0) } }
+package func text(_ string: UnsafePointer<CChar>?) -> String? { string.map { String(cString: $0) } }
 
 /// Writes as many whole characters as fit, and a NUL. The target has at least one byte.
 func store(_ text: String, in target: UnsafeMutableRawBufferPointer) {
@@ -88,6 +88,6 @@ func store(
 func duration(milliseconds: Int32) -> Duration? { milliseconds < 0 ? nil : .milliseconds(milliseconds) }
 
 /// A later release may give the field a meaning, which this one must not ignore.
-func check(reserved: UInt32, of name: StaticString) throws(TriremeError) {
+package func check(reserved: UInt32, of name: StaticString) throws(TriremeError) {
     guard reserved == 0 else { throw .argument("the field reserved of \(name) is \(reserved); it must be 0") }
 }

@@ -1,5 +1,5 @@
-import CTriremeAPI
 // How an error reaches C: as a stable number, and as a sentence in the caller's struct.
+import CTriremeAPI
 import Glibc
 import Trireme
 
@@ -22,6 +22,16 @@ private let phrases: [(swift: String, c: String)] = [
     ("without format: and joins:", "without TRIREME_FORMAT and TRIREME_JOIN"),
     ("format: true", "TRIREME_FORMAT"), ("joins: true", "TRIREME_JOIN"), ("force: true", "force"),
     ("Replica.addMember", "trireme_change_members"), ("Replica.setRole", "trireme_change_members"),
+    ("Replica.setQuorums", "trireme_change_members"),
+    ("Replica.move(_:to:)", "trireme_change_members"),
+    ("Replica.readmit()", "trireme_readmit"),
+    ("Replica.reloadKeys()", "trireme_reload_keys"),
+    ("reloadKeys: ", ""),
+    ("the task was cancelled or its time was up", "the time was up"), ("the task was cancelled", "the time was up"),
+    ("call Replica.verifyBackup(at:stateMachine:), or ", ""),
+    ("with a ShardHost", "with trireme_open_host"),
+    ("pollsLogDevice", "pollLogDevice"),
+    ("readmission is manual", "readmit is manual"),
     ("Replica.members", "trireme_get_members"), ("Replica.configurationInForce", "trireme_get_configuration"),
     ("Replica.resync(from:)", "trireme_resync"), ("Replica.resync()", "trireme_resync"),
     ("the parameter from:", "the argument from"), ("Replica.restore", "trireme_restore"),
@@ -41,6 +51,7 @@ private let phrases: [(swift: String, c: String)] = [
     ("Configuration.feeds.eventBytes", "event_bytes"), ("Configuration.feeds.commandBytes", "command_bytes"),
     ("Configuration.feeds.holdBytes", "hold_bytes"), ("Configuration.sessions.maximum", "maximum_sessions"),
     ("Configuration.sessions.replyBytes or keptMebibytes", "session_reply_bytes or session_kept_mebibytes"),
+    ("Configuration.", "the cluster file's "),
 ]
 
 /// An agent gets errors on the reactor's thread, and `replacing` takes a hundred times as long as `strstr` to find nothing.
@@ -53,7 +64,7 @@ extension TriremeError {
     /// Back-pressure is frequent, and its sentences need no change.
     var sentence: String { code == .overloaded ? message : wordedForC(message) }
 
-    static func argument(_ message: String) -> TriremeError { TriremeError(.invalidArgument, message) }
+    package static func argument(_ message: String) -> TriremeError { TriremeError(.invalidArgument, message) }
 
     /// Fills as much of the caller's struct as there is, and returns the code.
     @inline(never)
@@ -68,7 +79,7 @@ extension TriremeError {
 
 /// The body of a function of trireme.h.
 @inline(__always)
-func reporting(to target: ErrorPointer, _ body: () throws(TriremeError) -> Void) -> Int32 {
+package func reporting(to target: ErrorPointer, _ body: () throws(TriremeError) -> Void) -> Int32 {
     do {
         try body()
         return 0

@@ -136,3 +136,14 @@ struct SizedArray<Element: SizedStruct> {
         for (index, element) in elements.prefix(count).enumerated() { store(element, at: index) }
     }
 }
+
+// MARK: For the test kit
+
+extension trireme_test_options: SizedStruct {
+    static var leastSize: Int { 16 }
+    package init(reading start: UnsafeRawPointer?) throws(TriremeError) { try self.init(from: start, "options") }
+}
+extension trireme_step: SizedStruct {
+    static var leastSize: Int { 8 }
+    package init(reading start: UnsafeRawPointer?) throws(TriremeError) { try self.init(from: start, "step") }
+}

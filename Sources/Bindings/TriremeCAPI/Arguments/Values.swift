@@ -22,6 +22,16 @@ extension trireme_position {
         self.init(cluster: trireme_cluster(position.cluster), slot: position.slot, index: position.index, number: .max)
     }
 
+    init(text: String) throws(TriremeError) {
+        // Swift and Python print a command's position without a number.
+        guard let parsed = FeedPosition(text) ?? FeedPosition("\(text):\(UInt32.max)") else {
+            throw .argument(
+                "\(String(text.prefix(100)).debugDescription) is no position; a text from trireme_position_format is needed"
+            )
+        }
+        self.init(parsed)
+    }
+
     var ofCommand: CommandPosition { CommandPosition(cluster: cluster.id, slot: slot, index: index) }
     /// `nil` for zeros. A read's position may be the start of a slot, which a feed names in another way.
     var inFeed: FeedPosition? {
@@ -57,14 +67,7 @@ public func parsePosition(
     _ string: UnsafePointer<CChar>?, _ position: UnsafeMutablePointer<trireme_position>?, _ error: ErrorPointer
 ) -> Int32 {
     reporting(to: error) { () throws(TriremeError) in
-        let string = try required(text(string), "text")
-        // Swift and Python print a command's position without a number.
-        guard let parsed = FeedPosition(string) ?? FeedPosition("\(string):\(UInt32.max)") else {
-            throw .argument(
-                "\(String(string.prefix(100)).debugDescription) is no position; a text from trireme_position_format is needed"
-            )
-        }
-        try required(position, "position").pointee = trireme_position(parsed)
+        try required(position, "position").pointee = trireme_position(text: required(text(string), "text"))
     }
 }
 
@@ -84,4 +87,14 @@ public func sessionOfReply(
         }
         try required(session, "session").pointee = trireme_session(cluster: reply.position.cluster, number: id.number)
     }
+}
+
+/// `trireme_position_compare`.
+@_cdecl("trireme_position_compare")
+public func comparePositions(_ first: UnsafePointer<trireme_position>?, _ second: UnsafePointer<trireme_position>?)
+    -> Int32
+{
+    let zeros = trireme_position().verbatim
+    let (first, second) = (first?.pointee.inFeed ?? zeros, second?.pointee.inFeed ?? zeros)
+    return first < second ? -1 : second < first ? 1 : 0
 }

@@ -26,7 +26,7 @@ public func startAgent(
         let agent = try Agent(at: replica.host, port: end.port, watching: options.flags == 0 ? nil : options.descriptor)
         { turn in
             var shown = trireme_turn(turn)
-            work(options.user, OpaquePointer(Unmanaged.passUnretained(handle).toOpaque()), &shown)
+            Callback.run { work(options.user, OpaquePointer(Unmanaged.passUnretained(handle).toOpaque()), &shown) }
             (turn.dueAt, turn.wantsRoom) = (shown.call_at_ns, shown.wants_room != 0)
             (turn.watchesDescriptor, turn.wantsEnd) = (shown.watches_descriptor != 0, shown.stops != 0)
         }
@@ -55,5 +55,7 @@ public func wakeAgent(_ pointer: UnsafeRawPointer?, _ error: ErrorPointer) -> In
 
 @_cdecl("trireme_agent_free")
 public func freeAgent(_ pointer: UnsafeRawPointer?) {
-    if let pointer { Unmanaged<Agent>.fromOpaque(pointer).takeRetainedValue().stop(waitsForAbandoned: true) }
+    guard let pointer else { return }
+    Unmanaged<Agent>.fromOpaque(pointer).takeRetainedValue().stop(
+        waitsForAbandoned: true, waits: (try? Callback.prepareToWait()) != nil)
 }

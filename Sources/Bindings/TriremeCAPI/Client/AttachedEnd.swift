@@ -42,6 +42,7 @@ final class AttachedEnd: ShardEnd {
 
     var descriptor: Int32 { bell.descriptor }
     var outstanding: Int { client.outstanding + feeds.outstanding }
+    var waitsLocally: Bool { !isOfAgent }
     var isUsedUp: Bool { (replica.hasEnded || isLeaving) && outstanding == 0 }
     var isLeaving: Bool { detour?.isOn == true || detour != nil && replica.hasEnded && replica.host.wasRemoved }
     var session: trireme_session { trireme_session(cluster: trireme_cluster(client.cluster), number: 0) }

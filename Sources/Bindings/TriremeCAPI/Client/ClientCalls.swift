@@ -85,7 +85,8 @@ public func pollClient(
         let (handle, count) = (try ClientHandle.at(pointer), try required(count, "count"))
         guard capacity != 0 else { throw .argument("the capacity is 0; room for one completion or more is needed") }
         count.pointee = handle.poll(
-            into: try SizedArray(completions, count: capacity, "completions"), timeout: duration(milliseconds: timeout))
+            into: try SizedArray(completions, count: capacity, "completions"),
+            timeout: try handle.admit(milliseconds: timeout))
     }
 }
 
@@ -126,7 +127,8 @@ public func waitUntilConnected(_ pointer: UnsafeRawPointer?, _ timeout: Int32, _
 @_cdecl("trireme_close")
 public func closeClient(_ pointer: UnsafeRawPointer?, _ timeout: Int32, _ error: ErrorPointer) -> Int32 {
     reporting(to: error) { () throws(TriremeError) in
-        try ClientHandle.at(pointer).close(timeout: duration(milliseconds: timeout))
+        let handle = try ClientHandle.at(pointer)
+        handle.close(timeout: try handle.admit(milliseconds: timeout))
     }
 }
 

@@ -23,6 +23,8 @@ protocol ClientEnd: AnyObject {
     func wake()
     var descriptor: Int32 { get throws(TriremeError) }
     var outstanding: Int { get }
+    /// Whether its polls wait for a replica in this process.
+    var waitsLocally: Bool { get }
     var session: trireme_session { get }
 }
 
@@ -66,6 +68,12 @@ final class ClientHandle {
         if completions.room > 0 { end.poll(into: &completions, timeout: remains == nil ? timeout : .zero) }
         return completions.count
     }
+    /// Returns the timeout of a poll or a close.
+    func admit(milliseconds timeout: Int32) throws(TriremeError) -> Duration? {
+        if end.waitsLocally, timeout != 0 || !Callback.isRunning { try Callback.prepareToWait() }
+        return duration(milliseconds: timeout)
+    }
+
     func unsubscribe(tag: UInt64) {
         guard remains == nil else { return }
         end.unsubscribe(tag: tag)

@@ -21,6 +21,7 @@ final class RemoteEnd: ShardEnd {
         onMoved.map(client.divertMoved)
     }
 
+    var waitsLocally: Bool { false }
     var isUsedUp: Bool { false }
     var isOfRemovedShard: Bool { client.isOfRemovedShard }
     var descriptor: Int32 { get throws(TriremeError) { try client.descriptor } }

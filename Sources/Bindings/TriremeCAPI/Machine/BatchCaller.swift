@@ -32,7 +32,7 @@ struct BatchCaller: ~Copyable {
         view.wants_replies = replies.isWanted ? 1 : 0
         withUnsafeMutablePointer(to: &replies) { replies in
             effects.pointee.begin(call, count: view.count, origins: batch.origins, replies: replies)
-            callback(&view, OpaquePointer(effects))
+            Callback.run { callback(&view, OpaquePointer(effects)) }
             effects.pointee.end()
         }
     }
@@ -45,7 +45,7 @@ struct BatchCaller: ~Copyable {
             slot: moment.slot, time_us: moment.timestamp)
         withUnsafeMutablePointer(to: &events) { events in
             effects.pointee.beginMoment(events: events)
-            callback(&view, OpaquePointer(effects))
+            Callback.run { callback(&view, OpaquePointer(effects)) }
             effects.pointee.end()
         }
     }

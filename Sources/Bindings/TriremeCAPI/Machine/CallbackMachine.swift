@@ -4,7 +4,9 @@ import Trireme
 
 final class CallbackMachine: StateMachine {
     private let callbacks: trireme_machine
-    private let state: UnsafeMutableRawPointer
+    let state: UnsafeMutableRawPointer
+    /// In a test, which drops instances at any time.
+    var ownsState: Bool = false
     @exclusivity(unchecked) private var caller: BatchCaller = BatchCaller()
     private let output: SnapshotOutput = SnapshotOutput()
     private var isFirstPiece: Bool = true
@@ -15,8 +17,14 @@ final class CallbackMachine: StateMachine {
         self.state = state
     }
 
+    deinit {
+        guard ownsState else { return }
+        endSnapshot()
+        callbacks.destroy?(state)
+    }
+
     var newestVersion: Int { max(1, Int(callbacks.newest_version)) }
-    var digest: UInt64 { callbacks.digest(state) }
+    var digest: UInt64 { Callback.run { callbacks.digest(state) } }
 
     func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
         caller.call(.commands, batch, replies: &replies) { callbacks.apply(state, $0, $1) }
@@ -27,7 +35,9 @@ final class CallbackMachine: StateMachine {
     }
 
     var nextTimer: UInt64? {
-        guard let time = callbacks.next_timer?(state), time != .max else { return nil }
+        guard let next = callbacks.next_timer, case let time = Callback.run({ next(state) }), time != .max else {
+            return nil
+        }
         return time
     }
     func fire(at moment: Moment, events: inout EventWriter) {
@@ -53,9 +63,9 @@ final class CallbackMachine: StateMachine {
     func continueSnapshot(to writer: inout SnapshotWriter, budgetBytes: Int) throws -> SnapshotProgress {
         try progress(output.lend(&writer) { callbacks.snapshot_piece(state, budgetBytes, $0) }, of: "snapshot_piece")
     }
-    func endSnapshot() { if exchange(&isInSnapshot, with: false) { callbacks.snapshot_end?(state) } }
+    func endSnapshot() { if exchange(&isInSnapshot, with: false) { Callback.run { callbacks.snapshot_end?(state) } } }
     var snapshotBacklogBytes: Int {
-        Int(min(UInt(bitPattern: callbacks.snapshot_backlog?(state) ?? 0), 1 << 46))
+        Int(min(UInt(bitPattern: Callback.run { callbacks.snapshot_backlog?(state) } ?? 0), 1 << 46))
     }
     private func progress(_ result: Int32, of callback: String) throws(TriremeError) -> SnapshotProgress {
         guard result == TRIREME_MORE else {
@@ -82,9 +92,9 @@ final class CallbackMachine: StateMachine {
                 size: UInt32(MemoryLayout<trireme_piece>.size), version: version, is_first: isFirstPiece ? 1 : 0,
                 is_last: reader.isLast ? 1 : 0, data: rest.baseAddress, length: rest.count)
             isFirstPiece = false
-            try check(restorePiece(state, &piece, &used), of: "restore_piece")
+            try check(Callback.run { restorePiece(state, &piece, &used) }, of: "restore_piece")
         } else if reader.isLast {
-            try check(callbacks.restore(state, version, rest.baseAddress, rest.count), of: "restore")
+            try check(Callback.run { callbacks.restore(state, version, rest.baseAddress, rest.count) }, of: "restore")
             used = rest.count
         }
         _ = try reader.read(bytes: used)

@@ -121,6 +121,13 @@ struct Effects {
         replies.pointee.refuseRead()
     }
 
+    func user(of index: UInt32) throws(TriremeError) -> trireme_bytes {
+        guard call == .commands else { throw .argument("only a command has a user: ask during apply") }
+        guard index < count else { throw outOfRange(Int(index)) }
+        let name = origins.user(of: Int(index))?.name
+        return trireme_bytes(data: name?.baseAddress ?? noBytes, length: name?.count ?? 0)
+    }
+
     func expire(at timestamp: UInt64) throws(TriremeError) {
         guard let replies, call == .queries else { throw misplaced("an expiry", needs: "query") }
         replies.pointee.expires(at: timestamp)
@@ -178,4 +185,14 @@ public func expireAnswers(_ pointer: OpaquePointer?, _ timestamp: UInt64, _ erro
 @_cdecl("trireme_refuse_read")
 public func refuseRead(_ pointer: OpaquePointer?, _ index: UInt32, _ error: ErrorPointer) -> Int32 {
     reporting(to: error) { () throws(TriremeError) in try effects(pointer).pointee.refuseRead(index) }
+}
+
+/// `trireme_user_of`.
+@_cdecl("trireme_user_of")
+public func userOfCommand(
+    _ pointer: OpaquePointer?, _ index: UInt32, _ name: UnsafeMutablePointer<trireme_bytes>?, _ error: ErrorPointer
+) -> Int32 {
+    reporting(to: error) { () throws(TriremeError) in
+        try required(name, "name").pointee = effects(pointer).pointee.user(of: index)
+    }
 }

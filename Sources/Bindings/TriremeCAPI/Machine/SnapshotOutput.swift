@@ -10,7 +10,7 @@ final class SnapshotOutput {
         let result = withUnsafeMutablePointer(to: &writer) { writer in
             self.writer = writer
             defer { self.writer = nil }
-            return callback(OpaquePointer(Unmanaged.passUnretained(self).toOpaque()))
+            return Callback.run { callback(OpaquePointer(Unmanaged.passUnretained(self).toOpaque())) }
         }
         if let failure = failure.take() { throw failure }
         return result

@@ -130,3 +130,17 @@ public func resyncReplica(_ pointer: UnsafeRawPointer?, _ donor: Int32, _ timeou
         }
     }
 }
+
+/// `trireme_snapshot`.
+@_cdecl("trireme_snapshot")
+public func takeSnapshot(
+    _ pointer: UnsafeRawPointer?, _ timeout: Int32, _ slot: UnsafeMutablePointer<UInt64>?, _ error: ErrorPointer
+) -> Int32 {
+    reporting(to: error) { () throws(TriremeError) in
+        let replica = try ReplicaHandle.at(pointer).replica
+        let taken = try blocking(cancellingAfter: duration(milliseconds: timeout)) { () throws(TriremeError) in
+            try await replica.snapshot()
+        }
+        slot?.pointee = taken
+    }
+}

@@ -25,8 +25,7 @@ public func releaseHold(
     reporting(to: error) { () throws(TriremeError) in
         let (replica, name) = (try ReplicaHandle.at(pointer).replica, try required(text(name), "name"))
         try blocking(cancellingAfter: duration(milliseconds: timeout)) { () async throws(TriremeError) -> Void in
-            let hold = try await replica.holds().first { $0.name.utf8.elementsEqual(name.utf8) }
-            try await hold?.release()
+            try await replica.releaseHold(name)
         }
     }
 }
@@ -44,6 +43,19 @@ public func getHolds(
         }
         count.pointee = holds.count
         array.fill(with: holds.map(trireme_hold.init))
+    }
+}
+
+/// `trireme_get_feed_bounds`.
+@_cdecl("trireme_get_feed_bounds")
+public func getFeedBounds(
+    _ pointer: UnsafeRawPointer?, _ feed: UInt32, _ oldest: UnsafeMutablePointer<trireme_position>?,
+    _ newest: UnsafeMutablePointer<trireme_position>?, _ error: ErrorPointer
+) -> Int32 {
+    reporting(to: error) { () throws(TriremeError) in
+        let bounds = try ReplicaHandle.withoutWaiting(at: pointer).replica.feedBounds(of: FeedKind(number: feed))
+        try required(oldest, "oldest").pointee = bounds.map { trireme_position($0.oldest) } ?? trireme_position()
+        try required(newest, "newest").pointee = bounds.map { trireme_position($0.newest) } ?? trireme_position()
     }
 }
 

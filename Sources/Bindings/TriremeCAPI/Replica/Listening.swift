@@ -57,3 +57,11 @@ public func reloadAccess(_ pointer: UnsafeRawPointer?, _ error: ErrorPointer) ->
 public func stopListening(_ pointer: UnsafeRawPointer?, _ error: ErrorPointer) -> Int32 {
     reporting(to: error) { () throws(TriremeError) in try ReplicaHandle.at(pointer).listening.stop() }
 }
+
+/// `trireme_reload_keys`.
+@_cdecl("trireme_reload_keys")
+public func reloadKeys(_ pointer: UnsafeRawPointer?, _ error: ErrorPointer) -> Int32 {
+    reporting(to: error) { () throws(TriremeError) in
+        try ReplicaHandle.at(pointer).replica.reloadKeys()
+    }
+}

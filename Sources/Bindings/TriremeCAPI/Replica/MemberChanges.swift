@@ -92,3 +92,19 @@ public func isOkToStop(
         result.pointee = isOk ? 1 : 0
     }
 }
+
+/// `trireme_hand_over`.
+@_cdecl("trireme_hand_over")
+public func handOver(_ pointer: UnsafeRawPointer?, _ member: UInt32, _ error: ErrorPointer) -> Int32 {
+    reporting(to: error) { () throws(TriremeError) in
+        try ReplicaHandle.at(pointer).replica.handOver(to: Int(member))
+    }
+}
+
+/// `trireme_readmit`.
+@_cdecl("trireme_readmit")
+public func readmit(_ pointer: UnsafeRawPointer?, _ error: ErrorPointer) -> Int32 {
+    reporting(to: error) { () throws(TriremeError) in
+        try ReplicaHandle.at(pointer).replica.readmit()
+    }
+}

@@ -25,7 +25,7 @@ final class Notices: @unchecked Sendable {
         var why = trireme_error()
         why.size = UInt32(MemoryLayout<trireme_error>.size)
         _ = failure.report(to: &why)
-        isOpen.withLock { if $0 { options.failed?(options.user, &why) } }
+        isOpen.withLock { if $0 { Callback.run { options.failed?(options.user, &why) } } }
     }
 
     private func log(_ level: Logger.Level, _ message: String) {
@@ -37,7 +37,9 @@ final class Notices: @unchecked Sendable {
             case .error, .critical: TRIREME_LOG_ERROR
             }
         let line = wordedForC(message)
-        if let log = options.log { return isOpen.withLock { if $0 { log(options.user, UInt32(number), line) } } }
+        if let log = options.log {
+            return isOpen.withLock { if $0 { Callback.run { log(options.user, UInt32(number), line) } } }
+        }
         // Without the lock, or a pipe that nobody reads would keep the replica from closing.
         guard isOpen.withLock({ $0 }) else { return }
         let whole = "trireme \(options.id) \(level): \(line)\n"

@@ -1,4 +1,5 @@
 // What a trireme_replica is: its start and its end. Any thread.
+import CCallbackGate
 import CTriremeAPI
 import Glibc
 import Synchronization
@@ -50,6 +51,7 @@ final class ReplicaHandle: @unchecked Sendable {
     }
 
     static func checked(_ options: trireme_options) throws(TriremeError) -> (Configuration, directory: String) {
+        try Callback.prepareToWait()
         try check(flags: options.flags, known: TRIREME_FORMAT | TRIREME_JOIN, of: "the options")
         try check(reserved: options.reserved, of: "the options")
         let (configuration, directory) = (
@@ -106,11 +108,6 @@ final class ReplicaHandle: @unchecked Sendable {
 
     /// No callback is called after it.
     func end() {
-        if replica.host.isOnReactor {
-            fatalError(
-                "a replica was freed on its own thread, which still uses its state: free it outside of callbacks and agents"
-            )
-        }
         replica.stop()
         listening.stop()
         admin.stop()
@@ -122,6 +119,11 @@ final class ReplicaHandle: @unchecked Sendable {
     }
 
     static func at(_ pointer: UnsafeRawPointer?) throws(TriremeError) -> ReplicaHandle {
+        try Callback.prepareToWait()
+        return try withoutWaiting(at: pointer)
+    }
+    /// For the calls that a callback may make.
+    static func withoutWaiting(at pointer: UnsafeRawPointer?) throws(TriremeError) -> ReplicaHandle {
         Unmanaged.fromOpaque(try required(pointer, "replica")).takeUnretainedValue()
     }
 }
@@ -136,6 +138,7 @@ package func openReplica(
         result.pointee = nil
         let handle = try ReplicaHandle(trireme_options(from: options, "options"), substitute: substitute)
         result.pointee = Unmanaged.passRetained(handle).toOpaque()
+        trm_callback_watch_exit()
     }
 }
 
@@ -156,6 +159,7 @@ public func stopReplica(_ pointer: UnsafeRawPointer?, _ timeout: UInt32, _ error
 
 @_cdecl("trireme_replica_free")
 public func freeReplica(_ pointer: UnsafeRawPointer?) {
-    guard let pointer, (try? ReplicaHandle.at(pointer))?.isOwnedByCaller == true else { return }
+    guard let pointer, (try? ReplicaHandle.withoutWaiting(at: pointer))?.isOwnedByCaller == true else { return }
+    Callback.prepareToFree()
     Unmanaged<ReplicaHandle>.fromOpaque(pointer).takeRetainedValue().end()
 }

@@ -1,4 +1,5 @@
 // What a trireme_host is: its start, its shards and its end. Any thread.
+import CCallbackGate
 import CTriremeAPI
 import Synchronization
 import Trireme
@@ -43,7 +44,9 @@ final class HostHandle: @unchecked Sendable {
 
         func take(_ shard: Int) throws(TriremeError) -> StateMachines {
             let taken = try made.withLock { (made) throws(TriremeError) in
-                if made.unused[shard] == nil { made.unused[shard] = try make(shard) }
+                if made.unused[shard] == nil {
+                    made.unused[shard] = try Callback.run { () throws(TriremeError) in try make(shard) }
+                }
                 let taken = Made(used: made.unused.removeValue(forKey: shard).map { [$0] } ?? [])
                 made.used += taken.used
                 return taken
@@ -154,6 +157,10 @@ final class HostHandle: @unchecked Sendable {
     }
 
     fileprivate static func at(_ pointer: UnsafeRawPointer?) throws(TriremeError) -> HostHandle {
+        try Callback.prepareToWait()
+        return try withoutWaiting(at: pointer)
+    }
+    fileprivate static func withoutWaiting(at pointer: UnsafeRawPointer?) throws(TriremeError) -> HostHandle {
         Unmanaged.fromOpaque(try required(pointer, "host")).takeUnretainedValue()
     }
 }
@@ -166,6 +173,7 @@ public func openHost(
         let result = try required(result, "host")
         result.pointee = nil
         result.pointee = Unmanaged.passRetained(try HostHandle(trireme_options(from: options, "options"))).toOpaque()
+        trm_callback_watch_exit()
     }
 }
 
@@ -176,7 +184,8 @@ public func stopHost(_ pointer: UnsafeRawPointer?, _ timeout: UInt32, _ error: E
 
 @_cdecl("trireme_host_free")
 public func freeHost(_ pointer: UnsafeRawPointer?) {
-    guard let pointer, (try? HostHandle.at(pointer))?.notices.isInChild == false else { return }
+    guard let pointer, (try? HostHandle.withoutWaiting(at: pointer))?.notices.isInChild == false else { return }
+    Callback.prepareToFree()
     Unmanaged<HostHandle>.fromOpaque(pointer).takeRetainedValue().end()
 }
 
@@ -193,7 +202,8 @@ public func replicaOfHost(
     reporting(to: error) { () throws(TriremeError) in
         let result = try required(result, "replica")
         result.pointee = nil
-        result.pointee = Unmanaged.passUnretained(try HostHandle.at(pointer).replica(of: Int(shard))).toOpaque()
+        result.pointee = Unmanaged.passUnretained(try HostHandle.withoutWaiting(at: pointer).replica(of: Int(shard)))
+            .toOpaque()
     }
 }
 

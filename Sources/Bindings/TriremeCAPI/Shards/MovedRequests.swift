@@ -7,14 +7,13 @@ import TriremeClient
 final class MovedRequests {
     /// Each with the shard that has its key, or once had it.
     private var waiting: Fifo<(request: MovedRequest, shard: Int)> = Fifo()
-    private var hasAskedTwice: Bool = false
     private var fetchedAt: ContinuousClock.Instant = .now
     private var draining: Set<Int> = []
     private var places: RangePlaces = RangePlaces()
     /// The places that route new requests. They change only when all shards are drained.
     private var adopted: RangePlaces = RangePlaces()
     /// Asks for the map again, since keys have moved to a shard that it lacks.
-    private var lookup: (client: RemoteClient, since: ContinuousClock.Instant)?
+    private var lookup: (client: RemoteClient, since: ContinuousClock.Instant, isSecond: Bool)?
     /// It was removed, and the map does not say so yet.
     private var lostShard: Int?
     private let settings: RemoteSettings
@@ -104,21 +103,20 @@ final class MovedRequests {
     }
 
     /// Returns whether the map has come.
-    private func fetchMap(for ends: ShardEnds) throws(TriremeError) -> Bool {
+    private func fetchMap(for ends: ShardEnds, again: Bool = false) throws(TriremeError) -> Bool {
         if lookup == nil {
             let client = try RemoteClient(settings.guided(by: ends.map), wantsMap: true)
             try epoll.add(client.descriptor)
-            lookup = (client, .now)
+            lookup = (client, .now, again)
         }
-        guard let (client, since) = lookup.take() else { return false }
+        guard let (client, since, isSecond) = lookup.take() else { return false }
         guard try client.connects(within: .zero), let map = client.map else {
             if let timeout = settings.timeout, .now - since >= timeout { throw client.timedOut(after: timeout) }
-            lookup = (client, since)
+            lookup = (client, since, isSecond)
             return false
         }
         // The answer may have waited for a caller that was busy. One that always is must still get a map.
-        hasAskedTwice = !hasAskedTwice && .now > since + .seconds(1)
-        if hasAskedTwice { return try fetchMap(for: ends) }
+        if !isSecond, .now > since + .seconds(1) { return try fetchMap(for: ends, again: true) }
         // Requests may still wait there, and routes may still lead there.
         draining.formUnion(map.removed.map(\.id).filter { !ends.map.wasRemoved($0) })
         ends.extend(to: map)

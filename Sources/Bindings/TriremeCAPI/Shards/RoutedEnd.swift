@@ -42,6 +42,7 @@ final class RoutedEnd: ClientEnd {
         (lookup, claimsRanges) = ((client, .now, settings.timeout), settings.schema != nil)
     }
 
+    var waitsLocally: Bool { hostMap != nil }
     var descriptor: Int32 { epoll.descriptor }
     var outstanding: Int {
         guard let (ends, merges) = shards else { return 0 }

@@ -41,12 +41,6 @@ int trm_cpu_count(void);
 /// Their numbers, ascending, into `cpus`. Returns how many there are, perhaps more than `capacity`.
 int trm_cpu_list(int *cpus, int capacity);
 
-/// NUMA nodes; 1 where the machine has no NUMA.
-int trm_node_count(void);
-
-/// The node of a processor; 0 where it is not known.
-int trm_cpu_node(int cpu);
-
 /// Keeps the calling thread on these CPUs; with none it is not pinned. Returns 0 or -errno.
 int trm_thread_confine(const int *cpus, int count);
 

@@ -22,6 +22,7 @@ struct EnvelopeJudge {
         while let run = runs.next() {
             isMalformed = run.count > job.count - batch.judged || run.envelope.isControl && run.count > 1
             if isMalformed { break }
+            if let user = run.envelope.user { batch.note(user, ofNext: run.count, among: job.count) }
             if run.envelope.isControl { control(run.envelope) } else { judge(run) }
         }
         guard batch.judged < job.count else { return }

@@ -32,6 +32,8 @@ final class JudgedBatch {
 
     private let segmentMemory = UnsafeMutablePointer<Segment>.allocate(capacity: capacity)
     private let sessions = UnsafeMutablePointer<UInt64>.allocate(capacity: capacity)
+    private let users = UnsafeMutablePointer<UserMark?>.allocate(capacity: capacity)
+    @exclusivity(unchecked) private var hasUsers: Bool = false
     private let numbers = UnsafeMutablePointer<UInt16>.allocate(capacity: capacity)
     private let copies = UnsafeMutableRawPointer.allocate(byteCount: Limits.batchBytesMaximum, alignment: 64)
     @exclusivity(unchecked) private var segmentCount = 0
@@ -56,6 +58,7 @@ final class JudgedBatch {
     deinit {
         segmentMemory.deallocate()
         sessions.deallocate()
+        users.deallocate()
         numbers.deallocate()
         copies.deallocate()
     }
@@ -64,6 +67,7 @@ final class JudgedBatch {
 
     func removeAll() {
         (segmentCount, judged, executed, keptSegments, assembly) = (0, 0, 0, 0, nil)
+        hasUsers = false
         if !expired.isEmpty || !closed.isEmpty || !limits.isEmpty { (expired, closed, limits) = ([], [], []) }
         if !holdControls.isEmpty { (holdControls, holdReplies) = ([], []) }
     }
@@ -86,9 +90,17 @@ final class JudgedBatch {
         judged &+= count
     }
 
+    /// Call it before those commands get their verdicts.
+    func note(_ user: UserMark, ofNext count: Int, among all: Int) {
+        precondition(judged + count <= all && all <= Self.capacity, "more commands have a user than a batch holds")
+        if !exchange(&hasUsers, with: true) { users.initialize(repeating: nil, count: all) }
+        (users + judged).update(repeating: user, count: count)
+    }
+
     /// Leaves the job only the commands that are executed. They stay in place if that is all of them.
     func narrow(_ job: inout ExecutionJob) {
         if keepsReplies { job.origins.sessions = UnsafePointer(sessions) }
+        if hasUsers { job.origins.users = UnsafePointer(users) }
         guard executed < judged else { return }
         var (number, offset, kept, bytes) = (0, 0, 0, 0)
         for segment in segments where kept < executed {

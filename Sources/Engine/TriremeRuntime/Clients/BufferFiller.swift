@@ -29,7 +29,7 @@ struct BufferFiller {
         _ commands: UnsafeRawBufferPointer, each length: Int, _ envelope: Envelope, to port: ClientPort
     ) -> Int {
         let first = UnsafeRawBufferPointer(rebasing: commands[..<length])
-        guard length <= port.batchedBytes - RunWriter.reserveBytes else {
+        guard length <= port.batchedBytes - RunWriter.reserveBytes(for: envelope) else {
             return appendLarge(first, envelope, to: port) ? 1 : 0
         }
         // A batch is refused as a whole. So while that may happen, commands without an envelope stay out of it.
@@ -58,6 +58,7 @@ struct BufferFiller {
         var table = table
         let end = port.pool.payload(buffer) + port.pool.payloadBytes
         for place in 0..<count {
+            assert(envelopes[place].user == nil, "no room is reserved for a user")
             table.add(envelopes[place], first: first &+ place, count: 1, end: end)
             state |= Self.marks(of: envelopes[place])
         }
@@ -97,7 +98,7 @@ struct BufferFiller {
             let isPacked = wasPacked && stride > 0
             let headers = wasPacked && !isPacked ? 4 * count : 0
             let footprint = isPacked ? command.count : (command.count + 7) & ~3
-            guard length + headers + footprint <= room - (envelope == nil ? 0 : RunWriter.reserveBytes) else {
+            guard length + headers + footprint <= room - RunWriter.reserveBytes(for: envelope) else {
                 close(port)
                 continue
             }
@@ -137,7 +138,7 @@ struct BufferFiller {
         _ fill: (UnsafeMutableRawBufferPointer) -> Void
     ) -> Int? {
         guard PackedCommands.stride(length) == length else { return nil }
-        let reserve = envelope == nil ? 0 : RunWriter.reserveBytes
+        let reserve = RunWriter.reserveBytes(for: envelope)
         while true {
             guard let buffer = open ?? takeBuffer(port) else { return 0 }
             let used = OpenWord.length(state)

@@ -281,6 +281,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         _ = pool.drop(submission.buffer, .filling)
     }
 
+    public func tell(takesUsers: Bool) { envelopes.takesUsers = takesUsers }
     public func tell(_ support: EnvelopeSupport, now: UInt64) { envelopes.note(support, now: now) }
     public func sealedEmptyBatch() { sealedSequence += 1 }
 

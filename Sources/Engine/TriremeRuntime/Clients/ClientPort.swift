@@ -142,7 +142,12 @@ public final class ClientPort: @unchecked Sendable {
         filler.append(commands, each: length, envelopes: envelopes, to: self)
     }
     /// Whether the cluster version is known to have sessions, deadlines and large commands.
-    public var takesEnvelopes: Bool { envelopes.state == .taken }
+    public var takesEnvelopes: Bool { envelopes.state.rawValue >= EnvelopeSignal.State.taken.rawValue }
+    /// Whether it has the names of users; `nil` while this replica cannot know.
+    package var takesUsers: Bool? {
+        let state = envelopes.state
+        return state == .unknown ? nil : state == .takenWithUsers
+    }
 
     /// Whether ``onReplies`` is also called for a free buffer. Either the next append finds a buffer that was lent meanwhile, or the reactor calls.
     package func subscribe(toBuffers: Bool) {

@@ -31,6 +31,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         turnState.sealIsBlocked = false
         turnState.hasMoreToSeal = false
         tellFullDisk()
+        gateway.tell(takesUsers: core.versions.level >= Versions.userLevel)
         gateway.tell(EnvelopeSupport(core: core, hearsQuorum: hearsQuorum), now: now)
         // The agreed time may have run slower than this host's clock.
         if execution.timers.dueAt <= now { reviewTimers() }

@@ -1,5 +1,6 @@
 // What travels with a command beside its bytes (PROTOCOL §16).
 import TriremeCore
+import TriremeStateMachine
 
 /// The session, number and deadline of a command, or of the first of several whose numbers count up.
 public struct Envelope: Equatable, Sendable {
@@ -17,6 +18,8 @@ public struct Envelope: Equatable, Sendable {
     public var deadline: UInt64 = 0
     /// The command is a ``SessionControl``, which no state machine sees.
     public var isControl = false
+    /// Set it only while ``ClientPort/takesUsers`` holds ◆.
+    @usableFromInline package var user: UserMark?
 
     @inlinable public init() {}
 

@@ -30,7 +30,7 @@ extension EnvelopeSupport {
 
 /// What the clients' threads know of that.
 final class EnvelopeSignal: Sendable {
-    enum State: UInt8, AtomicRepresentable { case unknown, taken, refused }
+    enum State: UInt8, AtomicRepresentable { case unknown, refused, taken, takenWithUsers }
     private let word = Atomic(State.unknown)
     var state: State {
         get { word.load(ordering: .relaxed) }
@@ -56,6 +56,8 @@ struct EnvelopeGate {
     private var hasWaitedInVain = false
     /// The port whose large command is being sealed. A lane has one unfinished command at most ◆.
     private(set) var owner: Int?
+    /// Whether the cluster version has the names of users. Clients learn it with the next ``note(_:now:)``.
+    var takesUsers: Bool = false
 
     init(_ signal: EnvelopeSignal) { self.signal = signal }
 
@@ -63,7 +65,7 @@ struct EnvelopeGate {
         if new != support { changedAt = now }
         support = new
         switch new {
-        case .available, .lacksTime: signal.state = .taken
+        case .available, .lacksTime: signal.state = takesUsers ? .takenWithUsers : .taken
         case .pending: signal.state = hasWaitedInVain ? .refused : .unknown
         case .unavailable: signal.state = .refused
         }

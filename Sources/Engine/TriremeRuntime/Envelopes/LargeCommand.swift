@@ -13,7 +13,7 @@ final class LargeCommand {
 
     init(_ command: UnsafeRawBufferPointer, _ envelope: Envelope) {
         let memory = UnsafeMutableRawBufferPointer.allocate(
-            byteCount: CommandLayout.footprint(command.count) + RunWriter.reserveBytes, alignment: 8)
+            byteCount: CommandLayout.footprint(command.count) + RunWriter.reserveBytes(for: envelope), alignment: 8)
         let commandBytes = CommandLayout.store(command, at: memory.baseAddress!)
         var table = RunWriter()
         table.add(envelope, first: 0, count: 1, end: memory.baseAddress! + memory.count)

@@ -1,5 +1,6 @@
 // The table of envelopes at the end of a batch (docs/internals/disk-format.md). A client's thread writes it, and every replica reads it.
 import TriremeCore
+import TriremeStateMachine
 
 /// Commands in a row that share an envelope, but for their numbers.
 public struct EnvelopeRun: Equatable {
@@ -14,7 +15,7 @@ public struct EnvelopeRun: Equatable {
 /// The table grows downwards, so that a client can write it into the far end of a buffer while it fills the near one:
 ///
 ///     commands | … | second run | first run | u32 bytes of all runs
-///     run:  [u64 deadline] | u64 first number | u64 session | u32 header
+///     run:  [u64 deadline] | u64 first number | u64 session | u32 header | [user mark]
 ///     header:  count (14 bits) | is control | has deadline | last number − oldest unanswered (16 bits)
 public struct RunTable {
     static var trailerBytes: Int { 4 }
@@ -45,11 +46,21 @@ public struct RunTable {
     public mutating func next() -> EnvelopeRun? {
         guard offset > commands.count else { return nil }
         guard offset - Self.runBytes >= commands.count else { return fail() }
-        let header = base.loadUnaligned(fromByteOffset: offset - 4, as: UInt32.self)
+        var (header, user) = (base.loadUnaligned(fromByteOffset: offset - 4, as: UInt32.self), UserMark?.none)
+        // No run is empty, so a count of 0 stands for a mark.
+        if header & 0xFFFF == 0 {
+            let first = commands.count + Self.runBytes
+            guard let mark = UserMark(endOf: UnsafeRawBufferPointer(start: base + first, count: offset - first)) else {
+                return fail()
+            }
+            offset -= mark.byteCount
+            (header, user) = (base.loadUnaligned(fromByteOffset: offset - 4, as: UInt32.self), mark)
+        }
         var run = EnvelopeRun(envelope: Envelope(), count: Int(header & (Self.controlBit - 1)))
         run.envelope.session = base.loadUnaligned(fromByteOffset: offset - 12, as: UInt64.self)
         run.envelope.number = base.loadUnaligned(fromByteOffset: offset - 20, as: UInt64.self)
         run.envelope.isControl = header & Self.controlBit != 0
+        run.envelope.user = user
         offset -= Self.runBytes
         if header & Self.deadlineBit != 0 {
             guard offset - 8 >= commands.count else { return fail() }
@@ -81,6 +92,10 @@ public struct RunTable {
 public struct RunWriter {
     /// What one call of ``add(_:first:count:end:)`` may need: a run for the commands before, one with a deadline, and the trailer.
     public static var reserveBytes: Int { 2 * RunTable.runBytes + 8 + RunTable.trailerBytes }
+
+    @inline(__always) static func reserveBytes(for envelope: Envelope?) -> Int {
+        envelope.map { reserveBytes &+ ($0.user?.byteCount ?? 0) } ?? 0
+    }
 
     /// What each further call may need, if its commands follow those of the call before.
     static var runBytesMaximum: Int { RunTable.runBytes + 8 }
@@ -114,12 +129,17 @@ public struct RunWriter {
     /// A run has one oldest unanswered number, which must not retire its own first command.
     private func continuesLastRun(_ envelope: Envelope) -> Bool {
         envelope.session == last.envelope.session && last.count > 0 && envelope.deadline == last.envelope.deadline
-            && !envelope.isControl && !last.envelope.isControl && envelope.oldestUnanswered <= last.envelope.number
+            && envelope.user == last.envelope.user && !envelope.isControl && !last.envelope.isControl
+            && envelope.oldestUnanswered <= last.envelope.number
             && (envelope.session == 0 || envelope.number == last.envelope.number &+ UInt64(last.count))
     }
     @inline(__always)
     private mutating func begin(_ envelope: Envelope, count: Int, _ trailer: UnsafeMutableRawPointer) {
         last = EnvelopeRun(envelope: envelope, count: count)
+        if let user = envelope.user {
+            runsBytes += user.byteCount
+            user.copy(to: trailer - runsBytes)
+        }
         lastOffset = runsBytes + 4
         writeHeader(trailer)
         runsBytes += RunTable.runBytes

@@ -33,6 +33,8 @@ package final class RespClusterHost: Sendable {
     let prober: RespProber
     /// How many nodes divide the process's descriptors and memory.
     let nodeCount: Int
+    /// The host was removed from the cluster, so no SCAN may begin here.
+    let hasLeft: Atomic<Bool> = Atomic(false)
     private let state: Mutex<State>
     /// What each of this host's `clientAddresses` stands for.
     private let networks: [[IPAddress]]

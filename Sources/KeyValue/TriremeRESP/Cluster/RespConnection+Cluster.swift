@@ -55,7 +55,8 @@ extension RespConnection {
         // A SCAN that has begun ends here. A new one has to learn of the present shards.
         case .scan where isGone(loop.configuration.node?.shard ?? 0) && text(1) != "0":
             reply("*2\r\n$1\r\n0\r\n*0\r\n" as StaticString)
-        case .wait, .flush, .openSession, .closeSession, .runInSession:
+        case .scan where text(1) == "0" && loop.configuration.node?.host.hasLeft.load(ordering: .relaxed) == true,
+            .wait, .flush, .openSession, .closeSession, .runInSession:
             return refuseWhole(Array(RespError.diverted.utf8))
         default: return false
         }

@@ -71,6 +71,17 @@ package final class RespHostPorts: Sendable {
         return (try? await isBusy.get()) == true
     }
 
+    /// For a removed host: refuses new scans, and returns whether an earlier one may go on. A library sends all its pages to one node.
+    package func awaitsScans() -> Bool {
+        host.hasLeft.store(true, ordering: .relaxed)
+        return redirectors.withLock { ($0 ?? [:]).values.flatMap(\.loops) }.contains { loop in
+            let isRecent = loop.eventLoop.submit {
+                loop.scannedAt.map { loop.eventLoop.now < $0 + .seconds(10) } == true
+            }
+            return (try? isRecent.wait()) == true
+        }
+    }
+
     package func stop() { Self.end(redirectors.withLock { $0.take() }.map { Array($0.values) } ?? []) }
 
     private func redirect(_ port: Int, ofShard shard: Int, after former: RespServer?) {

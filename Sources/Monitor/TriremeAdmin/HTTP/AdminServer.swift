@@ -1,4 +1,5 @@
 // A small HTTP server beside a replica. Its gate decides who is answered, and its site what.
+import Glibc
 import NIOCore
 import NIOHTTP1
 import NIOPosix
@@ -29,9 +30,13 @@ package final class AdminServer: Sendable {
         self.connections = connections
         listener = try await ServerBootstrap(group: Self.group)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
+            .serverChannelInitializer { channel in
+                channel.eventLoop.makeCompletedFuture { try Self.closeOnExec(channel) }
+            }
             .childChannelInitializer { channel in
                 guard connections.enter(channel) else { return channel.close() }
                 return channel.eventLoop.makeCompletedFuture {
+                    try Self.closeOnExec(channel)
                     let pipeline = channel.pipeline.syncOperations
                     let limits = gate.isOpen ? nil : AdmissionLimits(admission, gate: gate)
                     if let limits { try pipeline.addHandler(limits) }
@@ -49,6 +54,13 @@ package final class AdminServer: Sendable {
     deinit {
         listener.close(promise: nil)
         for channel in connections.refuseMore() { channel.abort() }
+    }
+
+    /// SwiftNIO does not, and a child process that kept the port would block a restart.
+    private static func closeOnExec(_ channel: any Channel) throws {
+        _ = try channel.pipeline.syncOperations.withUnsafeTransportIfAvailable(of: NIOBSDSocket.Handle.self) {
+            fcntl($0, F_SETFD, FD_CLOEXEC)
+        }
     }
 
     /// Returns when the port is free and all connections are closed.

@@ -159,7 +159,7 @@ struct ServedMember: Sendable {
     mutating func prepare(skipsLost: Bool, profile: PlacementProfile?) {
         withoutProfile = configuration
         configuration.adopt(profile: profile)
-        configuration.skipsLostCommands = skipsLost
+        if skipsLost { configuration.skipsLostCommands = true }
         configuration.alwaysRefusesOnDivergence = true
         // Whoever holds the level back wants a way back, and programs below level 7 lack version 3 of the key-value store.
         // Those below level 9 lack version 4, those below level 14 version 6, and those below level 18 version 7.

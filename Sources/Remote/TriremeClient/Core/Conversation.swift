@@ -18,6 +18,7 @@ package final class Conversation {
     private var commands: Backlog { backlogs[RequestQueue.commands.index] }
     private var session: ClientSession
     private var subscriptions: Subscriptions = Subscriptions()
+    private var holds: HoldRequests = HoldRequests()
     private var lockWaiters: LockWaiters
     /// The time of the last ``write(to:now:clock:)``.
     private var writtenAt: UInt64 = 0
@@ -54,7 +55,7 @@ package final class Conversation {
         claimsRanges = settings.claimsRanges
     }
 
-    package var outstanding: Int { unanswered + settled.count + shed.count + subscriptions.count }
+    package var outstanding: Int { unanswered + settled.count + shed.count + subscriptions.count + holds.count }
     /// Outstanding requests that have met a lock, in flight or between two attempts.
     package var lockWaiterCount: Int { backlogs.reduce(lockWaiters.count) { $0 + $1.repeatedCount } }
     var sessionNumber: UInt64? { session.number }
@@ -112,6 +113,11 @@ package final class Conversation {
         for queue in Self.queues where queue.isRead { backlogs[queue.index].abandon(tag: tag) }
     }
 
+    func add(_ request: HoldRequest, tag: UInt64) { holds.add(request, tag: tag) }
+    private func giveUpHolds(_ error: TriremeError, where isMeant: (UInt64) -> Bool = { _ in true }) {
+        while let tag = holds.removeOldest(where: isMeant) { settled.append((tag, .refused(error))) }
+    }
+
     package func subscribe(to feed: FeedKind, from start: FeedStart, tag: UInt64) throws(TriremeError) {
         try subscriptions.add(feed, from: start, tag: tag)
     }
@@ -125,10 +131,11 @@ package final class Conversation {
     package func progress(of tag: UInt64) -> FeedProgress? { subscriptions.progress(tag: tag) }
 
     /// Writes what the connection has not got yet. Returns whether more is left.
-    package func write(to output: StreamBuffer, now: UInt64, clock: ReplicaClock) -> Bool {
+    package func write(to output: StreamBuffer, now: UInt64, clock: ReplicaClock, takesHolds: Bool = true) -> Bool {
         writtenAt = now
         retryLocked(dueAt: now)
         subscriptions.write(to: output)
+        if takesHolds { holds.write(to: output) } else { giveUpHolds(.noRemoteHolds) }
         // The queues take turns, so that a full one starves no other.
         var emptyQueues = 0
         while emptyQueues < backlogs.count, output.count < Self.outputBytes {
@@ -163,6 +170,7 @@ package final class Conversation {
         // Only what is in a backlog has a timeout.
         retryLocked(dueAt: .max)
         subscriptions.disconnect()
+        holds.disconnect()
         session.disconnect(at: now)
         unread = nil
         reviewReads(fatal: fatal)
@@ -171,6 +179,7 @@ package final class Conversation {
     /// Keeps a read that has ended one replica from ending the next one ◆.
     /// Call it while no read is in flight.
     package func reviewReads(fatal: [FatalRead] = []) {
+        if let isAbandoned { giveUpHolds(.clientIsClosed, where: isAbandoned) }
         for queue in Self.queues
         where queue.isRead && (!fatal.isEmpty || isAbandoned != nil || backlogs[queue.index].hasAbandoned) {
             backlogs[queue.index].review { tag, bytes, isMarked, terms in
@@ -228,6 +237,12 @@ package final class Conversation {
             body(tag, outcome, nil)
             return 1
         case .refusal(let queue, let refusal): return try take(refusal, in: queue, body)
+        case .holdOutcome(let failure):
+            guard let tag = try holds.answered() else { break }
+            body(
+                tag, failure.map(RawOutcome.refused) ?? .reply(UnsafeRawBufferPointer(start: nil, count: 0)),
+                CommandPosition(cluster: cluster, slot: 0, index: 0))
+            return 1
         case .subscribed(let id, let position): subscriptions.begin(id, after: position)
         case .passed(let id, let time): return subscriptions.pass(id, time: time) ? 1 : 0
         case .entry(let id, let entry):
@@ -375,6 +390,7 @@ package final class Conversation {
     }
     package func giveUpAll(_ error: TriremeError) {
         for queue in Self.queues { giveUp(queue, error) }
+        giveUpHolds(error)
         for tag in subscriptions.tags { unsubscribe(tag: tag, as: .refused(error)) }
     }
 
@@ -414,22 +430,4 @@ package final class Conversation {
 
     /// Gives back the memory of empty backlogs.
     func shrink() { for backlog in backlogs { backlog.shrink() } }
-}
-
-extension TriremeError {
-    static let clientIsFull: TriremeError = TriremeError(
-        .overloaded, "the client has no room for another request now: collect outcomes and submit again")
-    static let shardIsDown: TriremeError = TriremeError(
-        .unavailable,
-        "no replica of the key's shard is ready, and the client has no room for more requests to it, so this one was not sent: try again later"
-    )
-    static let readStalls: TriremeError = TriremeError(
-        .unavailable,
-        "the state machines of two replicas got stuck while the read was in flight: their logs say in which call")
-    static let readEndsReplicas: TriremeError = TriremeError(
-        .unavailable,
-        "three connections broke while the read was in flight: check in the replicas' logs that it is not the cause")
-    static let clientIsClosed: TriremeError = TriremeError(.stopped, "the client was closed: make a new one")
-    static let sessionExpired: TriremeError = TriremeError(
-        .sessionEnded, "the client's session has expired, and renewsSession is off: make a new client")
 }

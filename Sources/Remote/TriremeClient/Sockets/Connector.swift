@@ -98,7 +98,9 @@ final class Connector {
             repeat {
                 hasMore =
                     link.cluster != nil
-                    && conversation.write(to: link.stream.output, now: monotonicNanoseconds(), clock: link.clock)
+                    && conversation.write(
+                        to: link.stream.output, now: monotonicNanoseconds(), clock: link.clock,
+                        takesHolds: link.version ?? 0 >= ClientProtocol.holdsVersion)
                 try link.flush()
             } while hasMore && !link.stream.isBlocked
             readiness?.watch(link.stream)

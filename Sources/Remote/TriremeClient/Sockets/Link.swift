@@ -9,7 +9,8 @@ final class Link {
     private let hello: (user: [UInt8], secret: [UInt8], statusMilliseconds: UInt32, purpose: Purpose)
     private let isTyped: Bool
     private let claimsRanges: Bool
-    private var isGreeted: Bool = false
+    /// The replica's, once it has greeted.
+    private(set) var version: UInt8?
     /// Set by the welcome.
     var cluster: ClusterID?
     var clock: ReplicaClock = ReplicaClock()
@@ -60,7 +61,7 @@ final class Link {
 
     /// Takes the next message that is whole. Its bytes stay until the next ``receive()``.
     func nextMessage() throws(Malformed) -> ReplicaMessage? {
-        if !isGreeted {
+        if version == nil {
             guard let version = try ClientProtocol.takeGreeting(stream.input) else { return nil }
             guard (ClientProtocol.firstVersion...ClientProtocol.version).contains(version) else {
                 return .goodbye(
@@ -73,7 +74,7 @@ final class Link {
                 return .goodbye(TriremeError(.unavailable, "it runs an earlier release, which has no schema"))
             }
             // The secret goes only to a replica, and not in plaintext to one that has asked for TLS.
-            isGreeted = true
+            self.version = version
             ClientMessage.hello(
                 user: hello.user, secret: hello.secret, statusMilliseconds: hello.statusMilliseconds,
                 version == ClientProtocol.firstVersion ? .anyCluster : hello.purpose,

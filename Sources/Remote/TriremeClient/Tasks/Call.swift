@@ -1,5 +1,6 @@
 // One command or read of a task that waits for its reply.
 import Synchronization
+import TriremeClientProtocol
 
 /// Whoever ends it first resumes the task: the outcome, a cancellation or a timeout.
 final class Call: Sendable {
@@ -14,11 +15,14 @@ final class Call: Sendable {
     let deadline: Deadline?
     /// Of a read.
     let strength: ReadStrength?
+    /// In the place of a command.
+    let hold: HoldRequest?
     /// When its task waits no longer, on the monotonic clock.
     let timesOutAt: UInt64
     private let state: Mutex<State> = Mutex(State())
 
-    init(_ bytes: [UInt8], deadline: Deadline?, strength: ReadStrength?, timeout: Duration?) {
+    init(_ bytes: [UInt8], deadline: Deadline?, strength: ReadStrength?, hold: HoldRequest? = nil, timeout: Duration?) {
+        self.hold = hold
         (self.bytes, self.deadline, self.strength) = (bytes, deadline, strength)
         timesOutAt = timeout.map { monotonicNanoseconds() + $0.wholeNanoseconds } ?? .max
     }

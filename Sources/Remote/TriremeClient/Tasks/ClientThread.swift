@@ -147,6 +147,8 @@ final class ClientThread: @unchecked Sendable {
                     let bytes = call.bytes
                     if let strength = call.strength {
                         try client.submitRead(bytes.span.bytes, strength, tag: nextTag)
+                    } else if let hold = call.hold {
+                        try client.submit(hold, tag: nextTag)
                     } else {
                         try commandCheck?.admit(bytes)
                         try client.submit(bytes.span.bytes, deadline: call.deadline, tag: nextTag)

@@ -154,7 +154,8 @@ final class RunningMoves: Sendable {
 
 extension MoveProgress {
     func words(since: ContinuousClock.Instant, laterRanges: Int = 0) -> String {
-        "\(Format.grouped(leftRanges + laterRanges)) ranges are left, \(Format.copied(movedBytes + copiedBytes, in: .now - since))"
+        "\(Format.grouped(leftRanges + laterRanges)) ranges are left"
+            + (movedBytes + copiedBytes > 0 ? ", " + Format.copied(movedBytes + copiedBytes, in: .now - since) : "")
             + (obstacle.map { "; waiting, as \($0)" } ?? "")
     }
 }

@@ -9,6 +9,8 @@ package enum StateDoubt {
     /// The new member may have copied the wrong side.
     case othersDiffer
     case isNotCompared
+    /// The same, and no other member is heard.
+    case othersAreSilent
 
     /// `nil` where the old member may go. A report compares only its own replica's state with the others'.
     package init?(about id: Int, replacing leaving: Int?, in report: ReplicaReport) {
@@ -36,7 +38,7 @@ package enum StateDoubt {
         } else if isDisputed {
             self = .othersDiffer
         } else if !isCompared, !others.isEmpty {
-            self = .isNotCompared
+            self = id != report.me || others.contains { report.members[$0].isHeard } ? .isNotCompared : .othersAreSilent
         } else {
             return nil
         }
@@ -62,7 +64,8 @@ package enum StateDoubt {
             "has a state that differs, so the old one stays: check that this host runs the right program, and resync it or cancel the change"
         case .othersDiffer:
             "waits, since the states of the other members differ: see trireme status, and resync or remove the wrong one"
-        case .isNotCompared:
+        case .isNotCompared: "waits until its state is compared with the others'"
+        case .othersAreSilent:
             "waits until its state is compared with the others'; if they are gone for good, remove them with trireme member remove --force"
         }
     }

@@ -126,15 +126,24 @@ extension Steward {
                 + (await notes(onMembersOf: work.shard, in: directory).map { "; " + $0 } ?? "")
         case .giveUpShards: return nil
         case .cancelMove(let name):
-            let runner = await moves.survey(stopping: name).first { $1.reports.contains { $0.move.name == name } }
-            if let runner { return "host \(runner.key) finishes or abandons the ranges in flight" }
-            // Its host may have died after the votes.
-            guard directory.layout.shard(id) != nil, let rounds = coordinator?.rounds else { return nil }
-            guard let report = try? await rounds.learnRanges(of: id, timeout: .seconds(2)) else {
-                return Self.waitsForQuorum(id)
+            let answers = await moves.survey(stopping: name)
+            if let runner = answers.first(where: { $1.reports.contains { $0.move.name == name } }) {
+                return "host \(runner.key) finishes or abandons the ranges in flight"
             }
-            guard !report.undecided.isEmpty else { return nil }
-            return "shard \(id) has voted for the hand-over of \(report.undecided.brief), and waits for the other shard"
+            if let silent = records.hosts.first(where: {
+                $1.incarnation != nil && answers[$0] == nil && base.network.health(of: $0) == .suspect
+            }) {
+                return "host \(silent.key) does not answer, and may still run the move"
+            }
+            // Its host may have died after the votes. A second cancellation no longer knows the target.
+            guard let rounds = coordinator?.rounds else { return nil }
+            for shard in directory.layout.shards.map(\.id) where id < 0 || shard == id {
+                let report = try? await rounds.learnRanges(of: shard, timeout: .seconds(2))
+                if report == nil, shard == id { return Self.waitsForQuorum(id) }
+                guard let undecided = report?.undecided, !undecided.isEmpty else { continue }
+                return "shard \(shard) has voted for the hand-over of \(undecided.brief), and waits for the other shard"
+            }
+            return nil
         }
     }
 

@@ -9,8 +9,10 @@ struct CallSite {
     /// As `#fileID` gives it.
     let file: String
     let line: Int
+    /// Of a test in another language, which `function` alone names.
+    var givenArguments: [String]?
 
-    var name: String { "\(file):\(line) in \(function)" }
+    var name: String { givenArguments == nil ? "\(file):\(line) in \(function)" : function }
     /// Counts a call from here, and returns its number from 1 on.
     func count() -> Int { Self.count(name) }
     static func count(_ name: String) -> Int {
@@ -34,7 +36,7 @@ struct CallSite {
 
     /// The arguments with which this executable runs only the calling test. Any other executable runs as it was started.
     var arguments: [String] {
-        guard Self.isSwiftTesting else { return CommandLine.arguments }
+        guard Self.isSwiftTesting else { return givenArguments ?? CommandLine.arguments }
         // A test's identifier ends in "/function(labels:)/File.swift:line:column".
         let filter = "[./]`?" + Self.pattern(function) + "/" + Self.pattern(file.split(separator: "/").last ?? "") + ":"
         return [CommandLine.arguments[0], "--testing-library", "swift-testing", "--no-parallel", "--filter", filter]

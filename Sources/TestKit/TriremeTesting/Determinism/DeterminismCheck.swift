@@ -10,7 +10,9 @@ struct DeterminismCheck {
     private let steps: [Step]
     private let versions: ClosedRange<Int>
 
-    init(_ blueprint: Blueprint, steps: [Step], versions: ClosedRange<Int>?) throws {
+    init(_ blueprint: Blueprint, steps: [Step], versions: ClosedRange<Int>?, users: [UInt64: String] = [:]) throws {
+        var blueprint = blueprint
+        for (session, name) in users { blueprint.users[session] = try UserMark(checking: name) }
         let newest = blueprint.make()[0].newestVersion
         guard newest > 0, versions.map({ $0.lowerBound > 0 && $0.upperBound <= newest }) ?? true else {
             throw TriremeError(

@@ -14,10 +14,10 @@ struct Execution {
     /// Its partitions.
     var state: [AnyStateMachine]
     let version: Int
-    private let blueprint: Blueprint
+    var blueprint: Blueprint
     private let recorder = Recorder()
-    private var position = OrderPosition(slot: 1, index: 0)
-    private var time = startTime
+    private(set) var position = OrderPosition(slot: 1, index: 0)
+    private(set) var time = startTime
 
     init(_ blueprint: Blueprint, version: Int) {
         self.blueprint = blueprint
@@ -111,11 +111,15 @@ struct Execution {
         let stride = layout.stride
         var replies = ReplyWriter(capacity: 256)
         replies.beginBatch(count: own.count, isWanted: delivery.isWanted)
+        let users = UnsafeMutableBufferPointer<UserMark?>.allocate(capacity: commands.count)
+        defer { users.deallocate() }
+        _ = users.initialize(fromContentsOf: commands.map { blueprint.users[$0.session] })
         layout.bytes.withUnsafeBytes { payload in
             numbers.withUnsafeBufferPointer { numbers in
                 commands.map(\.session).withUnsafeBufferPointer { sessions in
                     var origins = CommandOrigins(firstIndex: position.index)
                     (origins.numbers, origins.sessions) = (numbers.baseAddress, sessions.baseAddress)
+                    origins.users = UnsafePointer(users.baseAddress)
                     let batch = CommandBatch(
                         payload: payload, count: own.count, stride: stride, slot: position.slot, timestamp: time,
                         isOwn: delivery.isOwn, version: version, origins: origins)

@@ -51,6 +51,13 @@ struct Variations {
 
     // MARK: Snapshots
 
+    /// A new instance that has restored a snapshot of this one.
+    func copy(of state: [AnyStateMachine]) throws -> [AnyStateMachine] {
+        let target = blueprint.make()
+        try restore(try snapshot(of: state) {}, into: target, pieces: 1)
+        return target
+    }
+
     private func restored(_ count: Int, overOldState: Bool) -> [StepResult] {
         var (execution, results) = (Execution(blueprint, version: version), [StepResult]())
         var old = blueprint.make()

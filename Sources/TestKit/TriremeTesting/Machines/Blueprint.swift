@@ -12,20 +12,21 @@ struct Blueprint {
     let partitions: Int
     let routing: Routing?
     var wording = Wording()
-    private let makePartition: (Int) -> AnyStateMachine
+    /// By session, for steps without a cluster.
+    var users: [UInt64: UserMark] = [:]
+    /// All partitions in their initial state.
+    let make: () -> [AnyStateMachine]
     /// Wraps the partitions for a host, so that a recorder sees what they do.
     let observe: ([AnyStateMachine], Recorder) -> StateMachines
 
     init<Machine: StateMachine & ~Copyable>(_ make: @escaping () -> Machine) {
         partitions = 1
         routing = nil
-        makePartition = { _ in AnyStateMachine.make(make()) }
+        self.make = { [AnyStateMachine.make(make())] }
         observe = { StateMachines(Observed<Machine>($0[0], place: 0, recorder: $1)) }
     }
     init<Machine: PartitionedStateMachine & ~Copyable>(partitions: Int, _ make: @escaping (Int) -> Machine) throws {
-        guard (1...64).contains(partitions) else {
-            throw TriremeError(.invalidArgument, "partitions is \(partitions); a number from 1 to 64 is needed")
-        }
+        try Self.check(partitions: partitions)
         self.partitions = partitions
         routing = Routing(
             route: { batch in
@@ -33,14 +34,45 @@ struct Blueprint {
                 _ = Machine.route(batch, among: partitions, into: &routes)
                 return routes.map { $0 == .max ? nil : Int($0) }
             }, applyToSeveral: { Machine.apply($0, to: Partitions($1), replies: &$2) })
-        makePartition = { AnyStateMachine.make(make($0)) }
+        self.make = { (0..<partitions).map { AnyStateMachine.make(make($0)) } }
         observe = { machines, recorder in
             StateMachines(partitions: partitions) { Observed<Machine>(machines[$0], place: $0, recorder: recorder) }
         }
     }
 
-    /// All partitions in their initial state.
-    func make() -> [AnyStateMachine] { (0..<partitions).map(makePartition) }
+    init(_ foreign: ForeignMachine) throws {
+        try Self.check(partitions: foreign.partitions)
+        _ = try foreign.make()
+        partitions = foreign.partitions
+        make = {
+            do { return try foreign.make() } catch {
+                fatalError("the first instance could be made, and a later one not: \(error)")
+            }
+        }
+        routing = foreign.routing([]).map { routing in
+            Routing(
+                route: { batch in
+                    var routes = [UInt8](repeating: 0, count: batch.count)
+                    _ = routing.route(batch, areQueries: false, among: foreign.partitions, into: &routes)
+                    return routes.map { $0 == .max ? nil : Int($0) }
+                }, applyToSeveral: { foreign.routing($1)?.apply($0, replies: &$2) })
+        }
+        observe = { machines, recorder in
+            let observed = machines.indices.map {
+                Observed<NoStateMachine>(machines[$0], place: $0, recorder: recorder)
+            }
+            guard let routing = foreign.routing(machines) else { return StateMachines(observed[0]) }
+            return StateMachines(
+                observed.map { AnyStateMachine.make($0) },
+                routing: ObservedRouting(base: routing, partitions: machines.count, recorder: recorder))
+        }
+    }
+
+    private static func check(partitions: Int) throws {
+        guard (1...64).contains(partitions) else {
+            throw TriremeError(.invalidArgument, "partitions is \(partitions); a number from 1 to 64 is needed")
+        }
+    }
 }
 
 /// Turns bytes into the text of a failure.
@@ -59,6 +91,17 @@ struct Wording {
         return "[" + shown.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined(separator: " ") + "]" + rest
     }
     func events(_ events: [[UInt8]]) -> String { "[" + events.map(event).joined(separator: ", ") + "]" }
+}
+
+extension UserMark {
+    init(checking name: String) throws {
+        guard let mark = Self.named(name) else {
+            throw TriremeError(
+                .invalidArgument,
+                "the user's name has \(name.utf8.count) bytes; 1 to \(Self.nameBytesMaximum) are needed")
+        }
+        self = mark
+    }
 }
 
 extension [AnyStateMachine] {

@@ -1,5 +1,6 @@
 // Stands between the production host and the user's state machine. It changes nothing, and shows a recorder what happens.
 import Trireme
+import TriremeExecution
 
 struct Observed<Machine: StateMachine & ~Copyable>: StateMachine {
     /// Holds a `Machine`.
@@ -79,5 +80,24 @@ extension Observed: PartitionedStateMachine where Machine: PartitionedStateMachi
     }
     private static func unwrap(_ partitions: borrowing Partitions<Self>) -> [AnyStateMachine] {
         (0..<partitions.count).map { partitions[$0].machine }
+    }
+}
+
+/// The same for partitions whose type cannot route.
+struct ObservedRouting: PartitionRouting {
+    let base: any PartitionRouting
+    let partitions: Int
+    let recorder: Recorder
+
+    func route(
+        _ batch: borrowing CommandBatch, areQueries: Bool, among count: Int, into routes: UnsafeMutablePointer<UInt8>
+    ) -> Int {
+        base.route(batch, areQueries: areQueries, among: count, into: routes)
+    }
+    func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
+        recorder.record(batch, partition: partitions, replies: &replies) { base.apply($0, replies: &$1) }
+    }
+    func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {
+        base.answer(queries: queries, replies: &replies)
     }
 }

@@ -94,6 +94,11 @@ final class Agreement {
         }
         if a.events != b.events {
             let (x, y) = (a.events.map(\.bytes), b.events.map(\.bytes))
+            guard x != y else {
+                return contrast(
+                    "the partitions of the events of slot \(slot)", "\(a.events.map(\.partition))",
+                    "\(b.events.map(\.partition))")
+            }
             return contrast("the events of slot \(slot)", wording.events(x), wording.events(y))
         }
         guard first.digest != other.digest else { return nil }

@@ -25,6 +25,7 @@ final class Request {
 final class Caller {
     /// 0 for one that only opens a session or queries.
     let session: UInt64
+    var user: UserMark?
     /// The only member that it may use, if there is one.
     fileprivate let fixedMember: Int?
     fileprivate var member: Int?
@@ -147,6 +148,8 @@ final class Callers {
         switch request.kind {
         case .command(let bytes, let deadline):
             envelope.deadline = deadline
+            envelope.user = caller.user
+            if caller.user != nil, port.port.takesUsers != true { return .stalled(nil) }
             return bytes.withUnsafeBytes { port.submit($0, envelope, tag: tag) }
         case .query(let bytes, let mode): return bytes.withUnsafeBytes { port.read($0, mode: mode, tag: tag) }
         case .control(let control):

@@ -91,5 +91,6 @@ final class Incarnation {
     var settledSlot: UInt64? { engine.restoredSlot == engine.core.learner.commitIndex ? engine.restoredSlot : nil }
     var snapshotSlot: UInt64 { engine.core.snapshot.slot }
     var installedSnapshots: UInt64 { engine.counters.snapshotsInstalled }
+    var fetchedPieces: UInt64 { engine.counters.snapshotPiecesReceived }
     var generation: Generation { engine.settings.generation }
 }

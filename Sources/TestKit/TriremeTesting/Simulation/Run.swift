@@ -7,6 +7,7 @@ import TriremeSimulator
 final class Run {
     /// No background fault lasts nearly so long.
     private static let boundSeconds: UInt64 = 10
+    private static let longestSeconds: UInt64 = 300
     /// A jump over less idle time saves nothing.
     private static let leastSkipMicroseconds: UInt64 = 5_000
 
@@ -43,13 +44,15 @@ final class Run {
 
     // MARK: Requests
 
-    func openSession<State: ~Copyable>(idle: Duration?) throws -> SimulatedSession<State> {
+    func openSession<State: ~Copyable>(idle: Duration?, user: String? = nil) throws -> SimulatedSession<State> {
         var control = try SessionControl.open(idle: idle ?? .seconds(1), Configuration.Sessions())
         if idle == nil, case .open(_, let limits) = control { control = .open(idleMicroseconds: 1 << 60, limits) }
         let request = Request(.control(control))
         callers.add(request, to: Caller())
         let id = try outcome(of: request).reply.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
-        return SimulatedSession(self, caller: Caller(session: id))
+        let caller = Caller(session: id)
+        caller.user = try user.map(UserMark.init(checking:))
+        return SimulatedSession(self, caller: caller)
     }
 
     func answer(_ query: [UInt8], _ strength: ReadStrength, at member: Int?) throws -> [UInt8] {
@@ -95,14 +98,21 @@ final class Run {
     ///   - failure: what to say if `isDone` does not come true in time.
     ///   - request: the one that is awaited, if one is.
     func wait(for failure: @autoclosure () -> String, request: Request? = nil, until isDone: () -> Bool) throws {
-        if try run(atMost: Self.boundSeconds * 1_000_000_000, until: isDone) { return }
+        // Batches and blocks are tiny here, so a command or a state of some megabytes takes longer than the bound.
+        var progress: [UInt64] { [UInt64(agreement.batches)] + members.all.map { members[$0]?.fetchedPieces ?? 0 } }
+        var (seconds, before) = (UInt64(0), progress)
+        repeat {
+            if try run(atMost: Self.boundSeconds * 1_000_000_000, until: isDone) { return }
+            seconds += Self.boundSeconds
+        } while seconds < Self.longestSeconds && members.hasQuorum
+            && exchange(&before, with: progress) != progress
         let trouble = members.trouble
         let why =
             trouble.isEmpty
             ? "all members run and reach each other"
             : trouble.joined(separator: ", ") + "; restart a member, or call heal()"
         let last = request?.trouble.map { ". The last attempt got \"\($0.message)\"" } ?? ""
-        throw log.failure("after \(Self.boundSeconds) s of virtual time, \(failure()): \(why)\(last)")
+        throw log.failure("after \(seconds) s of virtual time, \(failure()): \(why)\(last)")
     }
 
     func outcome(of request: Request) throws -> (reply: [UInt8], position: OrderPosition) {

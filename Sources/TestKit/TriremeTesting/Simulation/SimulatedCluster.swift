@@ -44,6 +44,11 @@ public final class SimulatedCluster<State: ~Copyable> {
     public func openSession(idle: Duration? = nil) throws -> SimulatedSession<State> {
         try run.openSession(idle: idle)
     }
+    /// Opens a session whose commands come from an authenticated user.
+    public func openSession(idle: Duration? = nil, user: String) throws -> SimulatedSession<State> {
+        try run.openSession(idle: idle, user: user)
+    }
+
     /// The session of the cluster's own `submit` and `send`.
     func session() throws -> SimulatedSession<State> {
         let session = try ownSession ?? openSession()

@@ -24,6 +24,7 @@ struct KeyValueOutflow {
         -> [UInt8]
     {
         var outflow = KeyValueOutflow(store: store, sessions: sessions, journal: journal, cursor: cursor)
+        if !cursor.hasSeenAll { outflow.piece.reserve(min(bytes, StreamPace.bytesMaximum) + Self.sliceBytes) }
         outflow.addChanges(upTo: cursor.hasSeenAll ? bytes : bytes / 2)
         outflow.walk(
             upTo: outflow.piece.bytes.count + max(bytes / 2, bytes - outflow.piece.bytes.count), looks: bytes / 8)
@@ -108,7 +109,9 @@ struct KeyValueOutflow {
             if let hash = cursor.open.first {
                 addParts(ofKeysWith: hash, upTo: end)
             } else if let start = cursor.walk {
-                ahead = store.pointee.table.scan(from: ahead, records: 1) { trm_prefetch_write($0.base) }
+                ahead = store.pointee.table.scan(from: ahead, records: 1) { record in
+                    for line in 0..<4 { trm_prefetch_write(record.base + 64 * line) }
+                }
                 let next = store.pointee.table.scan(from: start, records: 1) { record in
                     if journal.covers(range: KeyRange.of(record.key)) { add(record) }
                 }

@@ -29,6 +29,8 @@ struct KeyValuePiece {
 
     private(set) var bytes: [UInt8] = []
 
+    mutating func reserve(_ count: Int) { bytes.reserveCapacity(count) }
+
     mutating func add(
         _ kind: Kind, _ first: UnsafeRawBufferPointer, _ second: UnsafeRawBufferPointer? = nil, number: UInt64 = 0
     ) {

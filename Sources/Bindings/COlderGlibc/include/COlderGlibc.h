@@ -1,0 +1,1 @@
+// It declares nothing: a program only links this target.
