@@ -12,6 +12,7 @@ ENGINE_TARGETS = "Core Simulator Runtime Storage Transport"
 SMALL = "--traits Bench --scratch-path .build/bench"
 # Many fixed seeds of one mix. The regular stages keep the seeds that once failed, and ten of each mix.
 SWEEPS = "SeedsEndWell|distantSeeds|discordantSeeds|CircumstanceTests/eachIsMet|faultsMeetReplicasAtRest|LinkSetsOf"
+FOLLOWED = ".build/release/trireme simulate --steps --lists --mix all --seeds {seeds} | Tests/Proof/accept.py"
 WITH_IO = "DirectReceiveTests|RingDeviceTests|SharedDatagramTests|NetworkTests|WindowTests|ReplicaTests|ReplicaLifeTests|SnapshotTests"
 
 
@@ -71,6 +72,7 @@ REGULAR: list[Stage] = [
     Stage("lint", "make lint mutants-check", Load.COMPUTES),
     Stage("docs", "Tests/links-in-docs.py && Tests/names-in-docs.py && Tests/capabilities.py", Load.COMPUTES, ("build",)),
     Stage("bench-types", "Tests/small-bench-types", Load.COMPUTES, ("build",)),
+    Stage("proof", f"Tests/Proof/prove.py; Tests/Proof/sentences.py; python3 -m unittest discover -s Tests/Proof; {FOLLOWED.format(seeds=2)}", Load.COMPUTES, ("build",)),
     Stage("seeds", ".build/release/trireme simulate --mix all --seed 201 --seeds 10", Load.COMPUTES, ("build",)),
 ]
 
@@ -94,6 +96,9 @@ LONG: list[Stage] = [
     slow("threads", f"TRIREME_IO=threads {SUITES} --filter '{WITH_IO}'", "build-suites"),
     slow("sweeps", f"{SUITES} --filter '{SWEEPS}'", "build-suites"),
     slow("more-seeds", "make simulate SEEDS=50"),
+    slow("proof-rules", "Tests/Proof/prove.py --rules; Tests/Proof/search.py readmission; Tests/Proof/search.py progress"),
+    slow("followed-seeds", FOLLOWED.format(seeds=1000), "build"),
+    slow("refused-mutants", "Tests/Mutants/run --steps"),
     slow("examples", "make embedding-test", "build"),
     slow("small-bench", "Tests/EndToEnd/small-bench.sh"),
     slow("reference", "make docs"),

@@ -64,6 +64,8 @@ struct Simulate: ParsableCommand {
     var lists = false
     @Flag(help: "Print what happens in the first seed, event by event.")
     var trace = false
+    @Flag(help: "Print each step of the ordering protocol, for the checker that holds runs against the specification.")
+    var steps: Bool = false
     @Flag(help: "Print a hash of each run: equal as long as the engine does the same in it.")
     var hashes = false
     @Option(help: ArgumentHelp("Threads (default: one for each CPU).", valueName: "n"))
@@ -121,10 +123,11 @@ struct Simulate: ParsableCommand {
         if let corpus { throw ExitCode(try replay(corpus)) }
         var code: Int32 = 0
         for each in mixes ?? [.standard] where code == 0 || keepGoing {
-            if mix == "all" { Terminal.say("mix \(each.rawValue)") }
+            if mix == "all", !steps { Terminal.say("mix \(each.rawValue)") }
             code |= SimulatorCommand.run(
                 seeds: seeds ?? (seed == nil ? 1_000 : 1), firstSeed: seed ?? 1, mix: each,
-                under: circumstance.flatMap(Circumstance.init), trace: trace, hashes: hashes, jobs: threads,
+                under: circumstance.flatMap(Circumstance.init), trace: trace, steps: steps, hashes: hashes,
+                jobs: threads,
                 keepGoing: keepGoing, transferEngines: lists ? nil : EngineShard.maker, write: { Terminal.say($0) },
                 tell: Self.tell)
         }

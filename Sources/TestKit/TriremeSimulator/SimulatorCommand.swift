@@ -76,7 +76,8 @@ package enum SimulatorCommand {
     /// far this is.
     package static func run(
         seeds: Int, firstSeed: UInt64, mix: Mix = .standard, under circumstance: Circumstance? = nil, trace: Bool,
-        hashes: Bool = false, jobs: Int = 1, keepGoing: Bool = false, transferEngines: TransferShardMaker? = nil,
+        steps: Bool = false, hashes: Bool = false, jobs: Int = 1, keepGoing: Bool = false,
+        transferEngines: TransferShardMaker? = nil,
         factory: @escaping ParticipantFactoryMaker = EngineParticipant.maker, write: @escaping (String) -> Void,
         tell: (@Sendable (String) -> Void)? = nil
     ) -> Int32 {
@@ -84,6 +85,16 @@ package enum SimulatorCommand {
             var scenario = circumstance.map { mix.scenario(seed: seed, under: $0) } ?? mix.scenario(seed: seed)
             scenario.transferEngines = transferEngines
             return scenario
+        }
+        if steps {
+            let violations = (0..<UInt64(seeds)).compactMap { offset in
+                var lines: [String] = []
+                defer { write(lines.joined(separator: "\n")) }
+                return StepLog.run(scenario(firstSeed + offset), of: mix, seed: firstSeed + offset) { lines.append($0) }
+                    .violation
+            }
+            for violation in violations { tell?("\(violation)") }
+            return violations.isEmpty ? 0 : 1
         }
         if trace {
             var summary = SimulationSummary()

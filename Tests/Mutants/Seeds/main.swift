@@ -1,5 +1,5 @@
 // Seeds of a mix, one after another: `seeds MIX FIRST COUNT [SKIPPED …]`. The seed stands on the last line before
-// a process that ends in its midst; a violation is printed and ends it with 1.
+// a process that ends in its midst; a violation is printed and ends it with 1. With --steps it prints only the runs' steps.
 import Glibc
 import TriremeSimulator
 
@@ -14,6 +14,14 @@ guard numbers.count >= 2, let mix = CommandLine.arguments.dropFirst().first.flat
     exit(64)
 }
 let skipped = Set(numbers.dropFirst(2))
+if CommandLine.arguments.contains("--steps") {
+    // The last steps before a failed assertion matter most.
+    for trap in [SIGILL, SIGTRAP, SIGSEGV] { signal(trap) { exit($0) } }
+    for seed in numbers[0]..<numbers[0] + numbers[1] {
+        _ = StepLog.run(mix.scenario(seed: seed), of: mix, seed: seed, isJudged: false) { print($0) }
+    }
+    exit(0)
+}
 for seed in numbers[0]..<numbers[0] + numbers[1] where !skipped.contains(seed) {
     say("seed \(seed)")
     let run = mix.scenario(seed: seed).run(factory: EngineParticipant.maker())

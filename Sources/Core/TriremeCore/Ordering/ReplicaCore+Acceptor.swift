@@ -40,6 +40,11 @@ public struct Acceptor: ~Copyable {
         proposals = SlotRing(capacity: windowSlots, repeating: ProposalRecord())
         vows = SlotRing(capacity: windowSlots, repeating: Vow())
     }
+
+    /// The record that ``Effect/countVote(slot:)`` stands for.
+    package func vote(for slot: UInt64) -> LogItem {
+        .vote(slot: slot, ballot: votes[slot].ballot, half: votes[slot].half, entry: votes[slot].entry)
+    }
 }
 
 extension ReplicaCore {

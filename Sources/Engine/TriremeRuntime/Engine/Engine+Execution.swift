@@ -67,7 +67,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             }
             // A snapshot that is due is taken between two slots.
             if snapshots.isWanted, core.executor.isBetweenSlots { return }
-            switch core.nextExecution() {
+            let next = core.nextExecution()
+            if let next { outbox.observer?.executes(next) }
+            switch next {
             case .batches(let slot, let lane, let generation, let first, let last, let timestamp):
                 execution.cursor = ExecutionCursor(
                     lane: lane, generation: generation, next: first, last: last, slot: slot, timestamp: timestamp,

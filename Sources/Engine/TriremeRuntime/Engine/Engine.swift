@@ -144,6 +144,10 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         while let buffer = pool.take(.receive) { network.provide(buffer: buffer, at: pool.frame(buffer)) }
     }
 
+    package mutating func show(to observer: any CoreObserver) {
+        (outbox.observer, reads.observer) = (observer, observer)
+    }
+
     public var counters: EngineCounters { tally.counters }
     public var readCounters: ReadCounters { reads.counters }
     /// Whether a client has submitted a read that no turn has seen.

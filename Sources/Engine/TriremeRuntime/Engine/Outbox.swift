@@ -14,6 +14,7 @@ struct Outbox: ~Copyable {
     private var terms: PacingTerms
     private var pacedEpoch: UInt32?
     private var callAt: UInt64 = 0
+    var observer: (any CoreObserver)?
 
     init(terms: PacingTerms = PacingTerms()) {
         self.terms = terms
@@ -56,10 +57,14 @@ struct Outbox: ~Copyable {
     }
 
     mutating func collect(_ event: @_addressable Event, from core: inout ReplicaCore) {
+        let first = effects.count
         core.step(event, into: &effects)
+        observer?.stepped(event, effects: effects, from: first, core: core)
     }
     mutating func collectEndOfTurn(from core: inout ReplicaCore, isLogBusy: Bool) {
+        let first = effects.count
         core.endTurn(into: &effects, isLogBusy: isLogBusy)
+        observer?.stepped(nil, effects: effects, from: first, core: core)
     }
     /// Most steps leave nothing to carry out.
     var hasWork: Bool { effects.count > 0 || gate.isWaiting }
@@ -117,6 +122,7 @@ struct Outbox: ~Copyable {
         _ kind: DatagramKind, _ message: borrowing WireWriter, to destination: Destination, isAlone: Bool,
         _ network: inout Wire
     ) {
+        observer?.sent(kind, message.bytes)
         // The entry that raises the level goes out before the level is in force.
         let level = network.level
         network.level = message.level
@@ -140,6 +146,7 @@ struct Outbox: ~Copyable {
         let receivers = core.writeShortVote(into: &writer)
         guard !receivers.isEmpty else { return }
         counters.shortVotesSent += 1
+        observer?.sent(.shortVote, writer.bytes)
         // Among two members it has to share the datagram of a batch or a cut.
         if receivers == core.membership.others, receivers.count > 1 || core.election.role == .sequencer {
             return network.multicast(.shortVote, writer.bytes)

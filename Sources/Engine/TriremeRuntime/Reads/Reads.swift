@@ -49,6 +49,7 @@ final class Reads: AnswerSink {
     private let gateway: any Gateway
     private let queues: ReadQueues
     private let refuseAfterNanoseconds: UInt64
+    @exclusivity(unchecked) var observer: (any CoreObserver)?
     @exclusivity(unchecked) private var rounds = ReadRounds()
     @exclusivity(unchecked) private var rules = ReadRules()
     @exclusivity(unchecked) private var runs = InlineArray<4, Run>(repeating: Run())
@@ -117,6 +118,7 @@ final class Reads: AnswerSink {
     /// Before the turn's status is made. Returns whether that has to ask for echoes.
     func ask(core: borrowing ReplicaCore) -> Bool {
         if isStalled, !rounds.isOpen { rounds.want(rounds.next) }
+        defer { observer?.reviewed(rounds, core: core) }
         return rounds.ask(core)
     }
     func noteLevel(_ level: UInt8) {
@@ -141,6 +143,7 @@ final class Reads: AnswerSink {
         reason: () -> Standstill
     ) -> Bool {
         rounds.review(core)
+        observer?.reviewed(rounds, core: core)
         rules.passedRound = rounds.passed
         rules.reachedBatch = max(rules.reachedBatch, batch ?? surroundings.executed)
         rules.executedSlot = core.executor.slot

@@ -12,7 +12,7 @@ package final class EngineParticipant: Participant {
     /// Makes engines; they share nothing but the world.
     package static let maker: ParticipantFactoryMaker = { { try EngineParticipant($0) } }
 
-    package init(_ birth: Birth) throws {
+    init(_ birth: Birth, steps: ProcessSteps? = nil) throws {
         var settings = birth.scenario.engineSettings(
             birth.replica, seed: birth.seed, incarnation: birth.incarnation,
             isForgetful: birth.scenario.isVolatile && (!birth.isFounding || birth.isJoining),
@@ -36,17 +36,23 @@ package final class EngineParticipant: Participant {
             settings, network: SimulatedNetwork(birth.endpoint), pool: pool, application: application,
             gateway: gateway,
             openLog: { recovered in
-                let log = try Self.openLog(birth, into: &recovered)
+                let log = try Self.openLog(birth, steps, into: &recovered)
                 hidesVersions = !birth.program.knows.covers(log.snapshotDescription?.cut.versions ?? .first)
                 return log
             })
+        if let steps {
+            steps.started(as: generation, core: engine.core)
+            engine.show(to: steps)
+        }
         engine.start()
         birth.endpoint.wire.demand(
             !hidesVersions || birth.scenario.frail.contains(birth.replica),
             "replica \(birth.replica) starts an older release on a newer snapshot")
     }
 
-    private static func openLog(_ birth: Birth, into recovered: inout RecoveredState) throws -> Log<SimulatedDisk> {
+    private static func openLog(_ birth: Birth, _ steps: ProcessSteps?, into recovered: inout RecoveredState) throws
+        -> Log<SimulatedDisk>
+    {
         let identity = birth.scenario.identity(birth.replica)
         let geometry = birth.scenario.geometry
         var disk = SimulatedDisk(birth.image)
@@ -64,7 +70,10 @@ package final class EngineParticipant: Participant {
         return try Log.open(
             disk, identity: identity, geometry: geometry, members: birth.scenario.members,
             quorums: birth.scenario.quorums, options: birth.scenario.logOptions
-        ) { (event) throws(StorageError) in try recovered.take(birth.program.read(event)) }
+        ) { (event) throws(StorageError) in
+            steps?.read(event)
+            try recovered.take(birth.program.read(event))
+        }
     }
 
     package var generation: Generation { engine.settings.generation }

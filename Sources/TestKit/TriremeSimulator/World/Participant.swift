@@ -138,6 +138,8 @@ package struct Birth {
     /// What its cluster file says.
     package let listed: ListedMembers
     package let isWitness: Bool
+    /// Whether the world has damaged its disk.
+    let isDamaged: Bool
 }
 
 /// Makes the lives of one world's replicas; one for each world.

@@ -49,7 +49,8 @@ extension World {
             endpoint: endpoint,
             image: node.image, application: application, execution: node.execution, clients: clients,
             isFounding: !node.isFormatted, isJoining: !node.isFormatted && node.hasForgotten,
-            joinedAs: node.joinedAs, program: node.program, listed: drawFile(for: node), isWitness: node.isWitness)
+            joinedAs: node.joinedAs, program: node.program, listed: drawFile(for: node), isWitness: node.isWitness,
+            isDamaged: node.isDamaged)
         do {
             let participant = try factory(birth)
             node.isFormatted = true

@@ -1,0 +1,182 @@
+// What one process appends, sends, decides and executes, as lines of a ``StepLog``. It judges nothing.
+import TriremeCore
+import TriremeRuntime
+import TriremeStorage
+
+final class ProcessSteps: CoreObserver {
+    private let name: String
+    private let member: ReplicaID
+    private let log: StepLog
+    /// Its disk, and what the world has done that the specification lacks.
+    private let setting: String
+    /// What the start has read. A start that fails writes nothing.
+    private var found: [String] = []
+    private var commitIndex: UInt64 = 0
+    private var rounds: (begun: UInt64, passed: UInt64) = (0, 0)
+    // Most statuses repeat these, and a message that was sent once may arrive any number of times.
+    private var votes: VoteRun = .none
+    private var marks: VoteMarks = .none
+    private var fastPath: (ballot: Ballot, from: UInt64) = (.none, 0)
+    private var statusCounter: UInt64 = 0
+
+    init(_ birth: Birth, name: String, log: StepLog) {
+        (self.name, member, self.log) = (name, birth.replica, log)
+        let announces = birth.scenario.fileSettings(member, incarnation: birth.incarnation).announced > 0
+        let disk = birth.scenario.isVolatile ? "none" : "\(birth.joinedAs)"
+        setting = disk + (birth.isDamaged ? " damaged" : "") + (announces ? " announces" : "")
+    }
+
+    private func write(_ line: String) { log.write(name + " " + line) }
+
+    func read(_ event: RecoveryEvent) {
+        switch event {
+        case .batch(let batch, _, _): found.append(text(batch))
+        case .item(let item): if let record = text(item) { found.append(record) }
+        case .snapshot, .damagedBatch: break
+        }
+    }
+
+    func started(as generation: Generation, core: borrowing ReplicaCore) {
+        log.readers.remove(member)
+        write("open \(member) \(generation.rawValue) \(setting)")
+        for record in exchange(&found, with: []) { write("found " + record) }
+        install(core.snapshot.slot, core.snapshot.cut)
+        writeCommits("log", core)
+        write("start")
+    }
+
+    func stepped(_ event: Event?, effects: borrowing Effects, from first: Int, core: borrowing ReplicaCore) {
+        var source = "votes"
+        switch event {
+        case .appended(let batch), .appendedLone(let batch, _): write("append \(core.appended) \(text(batch))")
+        case .durable(let index): write("durable \(index)")
+        case .snapshotDurable(let slot, let cut): write("snapshot \(slot)\(StepLog.text(cut))")
+        case .snapshotInstalled(let slot, let cut, _): install(slot, cut)
+        case .readmitted where !core.recalling.mayHaveLostVows: write("readmitted")
+        case .message(.entries, _, _): source = "entries"
+        default: break
+        }
+        var index = core.appended
+        for i in first..<effects.count where item(effects[i], core) != nil { index -= 1 }
+        for i in first..<effects.count {
+            if let item = item(effects[i], core) {
+                index += 1
+                if let record = text(item) { write("append \(index) \(record)") }
+            } else if case .immediate(let message, _) = effects[i] {
+                write(message)
+            }
+        }
+        writeCommits(source, core)
+    }
+
+    /// They are written with the effects, since the own vote for a proposal is appended before the proposal leaves.
+    private func write(_ message: FreeMessage) {
+        switch message {
+        case .propose(let it): write("propose " + text(it.slot, it.ballot, it.half, it.entry))
+        case .turnOrder(let order):
+            let proposers = order.proposers.enumerated().map { " \($1):\(order.starts[$0].rawValue)" }.joined()
+            write("turns \(StepLog.text(order.ballot)) \(order.from)\(proposers)")
+        default: break
+        }
+    }
+
+    private func item(_ effect: Effect, _ core: borrowing ReplicaCore) -> LogItem? {
+        switch effect {
+        case .append(let item): item
+        case .countVote(let slot): core.acceptor.vote(for: slot)
+        case .immediate, .afterDurable: nil
+        }
+    }
+
+    private func install(_ slot: UInt64, _ cut: Cut) {
+        write("install \(slot)\(StepLog.text(cut))")
+        commitIndex = max(commitIndex, slot)
+    }
+
+    private func writeCommits(_ source: String, _ core: borrowing ReplicaCore) {
+        while commitIndex < core.learner.commitIndex {
+            commitIndex += 1
+            write("commit \(commitIndex) \(core.learner.history.entry(commitIndex).map(log.name) ?? 0) \(source)")
+        }
+    }
+
+    func sent(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer) {
+        var reader = WireReader(body)
+        let founders = log.founding.members
+        if kind == .status, let status = StatusMessage.decode(body, members: founders) {
+            write(status)
+        } else if kind == .shortVote, let short = ShortVote.decode(body) {
+            write(short.votes)
+        } else if kind == .prepare, let prepare = Prepare.decode(body) {
+            write("prepare \(StepLog.text(prepare.ballot))")
+        } else if kind == .promise, let header = PromiseHeader.decode(&reader) {
+            for _ in 0..<header.votes {
+                guard let vote = ReportedVote.decode(&reader, members: founders) else { break }
+                write("lists " + text(vote.slot, vote.ballot, vote.half, vote.entry))
+            }
+            guard header.part + 1 == header.parts else { return }
+            write("answer \(StepLog.text(header.ballot)) \(max(header.from, header.commitIndex + 1))")
+        }
+    }
+
+    private func write(_ run: VoteRun) {
+        guard !run.isEmpty, exchange(&votes, with: run) != run else { return }
+        write("report \(StepLog.text(run.ballot)) \(run.first) \(run.last)")
+    }
+
+    private func write(_ status: StatusMessage) {
+        statusCounter = status.number.counter
+        write(status.votes)
+        let ballot = status.marks.ballot
+        for i in 0..<status.marks.count {
+            let (slot, mark) = (status.marks.first + UInt64(i), status.marks.values[i])
+            guard !mark.isNone, mark != marks.mark(slot, in: ballot) else { continue }
+            write(
+                "mark \(slot) \(StepLog.text(ballot))"
+                    + (mark.half.map { " \($0.rawValue) \(mark.rawValue >> 2)" } ?? ""))
+        }
+        marks = status.marks
+        if status.anyFrom > 0, fastPath != (status.sequencing, status.anyFrom) {
+            fastPath = (status.sequencing, status.anyFrom)
+            write("any \(StepLog.text(fastPath.ballot)) \(fastPath.from)")
+        }
+        let echoes = log.readers.filter { $0 != member && status.echoes[$0.index].counter > 0 }.map {
+            " \($0):\(status.echoes[$0.index].generation.rawValue):\(status.echoes[$0.index].counter)"
+        }
+        guard !echoes.isEmpty, !status.flags.contains(.observes) else { return }
+        write("echo \(status.epoch) \(max(status.highestVoted, status.commitIndex))\(echoes.joined())")
+    }
+
+    func executes(_ step: ExecutionStep) {
+        switch step {
+        case .batches(let slot, let lane, let generation, let first, let last, _):
+            write("execute \(slot) \(lane) \(generation.rawValue) \(first) \(last)")
+        case .endOfSlot(let slot): write("executed \(slot)")
+        }
+    }
+
+    func reviewed(_ now: ReadRounds, core: borrowing ReplicaCore) {
+        if now.begun > rounds.begun { write("read \(now.begun) \(statusCounter + 1)") }
+        if now.passed > rounds.passed { write("serve \(now.passed)") }
+        rounds = (now.begun, now.passed)
+        if now.isOpen { log.readers.insert(member) } else { log.readers.remove(member) }
+    }
+
+    private func text(_ batch: BatchDescriptor) -> String {
+        "batch \(batch.lane) \(batch.generation.rawValue) \(batch.sequence)"
+    }
+
+    private func text(_ slot: UInt64, _ ballot: Ballot, _ half: Half, _ entry: Entry) -> String {
+        "\(slot) \(StepLog.text(ballot)) \(half.rawValue) \(log.name(entry))"
+    }
+
+    /// Nil for the records that the specification lacks.
+    private func text(_ item: LogItem) -> String? {
+        switch item {
+        case .promise(let ballot): "promise \(StepLog.text(ballot))"
+        case .vote(let slot, let ballot, let half, let entry): "vote " + text(slot, ballot, half, entry)
+        case .closed(let slot, let ballot): "vow \(slot) \(StepLog.text(ballot))"
+        case .outstanding, .decided, .versions, .closedStarts, .members, .decidedEntry: nil
+        }
+    }
+}

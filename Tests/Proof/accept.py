@@ -1,0 +1,117 @@
+#!/usr/bin/env python3
+"""Reads the output of `trireme simulate --steps`, and accepts a run only if each of its lines is made of steps of the specification."""
+import argparse
+import collections
+import sys
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from cluster import Cluster
+from incarnation import Incarnation
+from values import Outside, Refused
+
+VERBS = {name[3:]: method for name, method in vars(Incarnation).items() if name.startswith("on_")}
+ACCEPTED, NO_STEPS = "accepted", "the run has no replica that writes its steps"
+END = ["-", "end"]
+
+
+class Unreadable(Exception):
+    """The input is no whole log."""
+
+
+class Verdict(NamedTuple):
+    mix: str
+    seed: str
+    outcome: str
+    is_refused: bool
+    checked_lines: int
+
+
+class Run:
+    def __init__(self) -> None:
+        self._clusters: dict[str, Cluster] = {}
+        self._running: dict[str, dict[int, Incarnation]] = {}
+        self._processes: dict[str, Incarnation] = {}
+
+    def take(self, who: str, verb: str, *rest: str) -> None:
+        if process := self._processes.get(who):
+            if process.is_replaced:
+                raise Outside("a frozen process runs beside its successor")
+            try:
+                VERBS[verb](process, *rest)
+            except Refused as refused:
+                # A superblock that has lost a write gives its generation again.
+                if process.reads_damage and str(refused).startswith(("crash", "start")):
+                    raise Outside("a damaged disk has lost what was durable") from None
+                raise
+        elif verb == "entry":
+            self._clusters[rest[0]].define(*rest[1:])
+        elif verb == "open":
+            cluster = who.split(".")[0]
+            self._processes[who] = Incarnation(self._clusters[cluster], self._running[cluster], *rest)
+        elif verb == "cluster":
+            self._clusters[rest[0]], self._running[rest[0]] = Cluster(*rest[1:]), {}
+        elif verb != "end":
+            raise ValueError(verb)
+        elif not self._clusters:
+            raise Outside(NO_STEPS)
+
+
+def verdicts(lines: Iterable[str]) -> Iterator[Verdict]:
+    """A verdict comes as soon as it is known, since a refused run may never end."""
+    run: Run | None = None
+    mix, seed, count = "", "", 0
+    for number, line in enumerate(lines, 1):
+        if not (words := line.split()):
+            continue
+        if not line.endswith("\n") and words != END:
+            break
+        count += 1
+        try:
+            if count == 1:
+                mix, seed = words[2:] if words[:2] == ["-", "run"] else []
+                run = Run()
+            elif run:
+                run.take(*words)
+                if words == END:
+                    yield Verdict(mix, seed, ACCEPTED, False, count)
+        except Outside as reason:
+            run = None
+            yield Verdict(mix, seed, f"left the specification when {reason}", False, count)
+        except Refused as rule:
+            run = None
+            yield Verdict(mix, seed, f"line {count} breaks {rule}: {line.strip()}", True, count)
+        except (LookupError, TypeError, ValueError) as cause:
+            raise Unreadable(f"line {number} is {line[:80].strip()!r}; the unchanged output of `trireme simulate --steps` is needed") from cause
+        count = 0 if words == END else count
+    if count:
+        raise Unreadable(f"the log ends within seed {seed} of the {mix} mix; run the simulator alone to see why")
+
+
+def main() -> str | None:
+    argparse.ArgumentParser(description=__doc__).parse_args()
+    runs: collections.Counter[tuple[str, str]] = collections.Counter()
+    lines, refused = runs.copy(), 0
+    try:
+        for one in verdicts(sys.stdin):
+            if one.is_refused:
+                refused += 1
+                print(f"trireme simulate --steps --mix {one.mix} --seed {one.seed}: {one.outcome}", flush=True)
+            else:
+                runs[one.mix, one.outcome] += 1
+                lines[one.mix, one.outcome] += one.checked_lines
+    except Unreadable as cut:
+        return f"accept: {cut}"
+    for mix, outcome in sorted(runs):
+        print(f"{mix:<12}{runs[mix, outcome]:>6,} runs{lines[mix, outcome]:>13,} lines  {outcome}")
+    if not runs and not refused:
+        return "accept: the input has no run; give it the output of `trireme simulate --steps`"
+    for mix in {mix for mix, _ in runs} | {"all"}:
+        outcomes = [outcome for of, outcome in runs.elements() if mix in (of, "all") and NO_STEPS not in outcome]
+        if len(outcomes) >= 20 and outcomes.count(ACCEPTED) < len(outcomes) // 5:
+            return f"accept: under a fifth of the runs of --mix {mix} stay within the specification, so this check says little"
+    return f"accept: the specification refuses {refused} of the runs" if refused else None
+
+
+if __name__ == "__main__":
+    sys.exit(main())

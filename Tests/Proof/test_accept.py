@@ -1,0 +1,48 @@
+"""accept.py on short logs that are written by hand."""
+import unittest
+
+from accept import ACCEPTED, Unreadable, verdicts
+
+FIRST, SECOND = "1:1:0:0:0", "1:2:2:0:0"
+# Members 0 and 1 of three decide a cut.
+DECIDED = f"""- run hand 1; - cluster 0 3,5,6 3,5,6 7; - entry 0 cut cut 0:1:1; - entry 0 empty nothing
+    0.1 open 0 1 1; 0.1 start; 0.2 open 1 1 1; 0.2 start; 0.3 open 2 1 1 announces; 0.3 start
+    0.1 append 1 promise {FIRST}; 0.1 durable 1; 0.2 append 1 promise {FIRST}; 0.2 durable 1; 0.2 answer {FIRST} 1; 0.1 propose 1 {FIRST} 1 cut
+    0.1 append 2 batch 0 1 1; 0.1 append 3 vote 1 {FIRST} 1 cut; 0.1 durable 3
+    0.2 append 2 batch 0 1 1; 0.2 append 3 vote 1 {FIRST} 1 cut; 0.2 durable 3; 0.2 report {FIRST} 1 1; 0.1 commit 1 cut votes"""
+READMITTED = """0.4 open 1 2 2; 0.4 start; 0.4 commit 1 cut entries; 0.4 append 1 batch 0 1 1; 0.4 durable 1
+    0.4 append 2 promise 1:2:1:0:0; 0.4 durable 2; 0.4 readmitted; 0.4 echo 1 1"""
+RESTARTED = f"0.4 open 1 2 1; 0.4 found batch 0 1 1; 0.4 found vote 1 {FIRST} 1 cut; 0.4 start"
+ELECTED = f"""0.3 append 1 promise {SECOND}; 0.3 durable 1; 0.2 append 4 promise {SECOND}; 0.2 durable 4
+    0.2 lists 1 {FIRST} 1 cut; 0.2 answer {SECOND} 1; 0.3 propose 1 {SECOND} 1 cut"""
+
+
+def whole(story: str) -> str:
+    return f"{DECIDED}; {story}; - end\n".replace("; ", "\n")
+
+
+def outcome(log: str) -> str:
+    (verdict,) = verdicts(log.splitlines(keepends=True))
+    return verdict.outcome
+
+
+class AcceptTests(unittest.TestCase):
+    def test_one_wrong_line_is_refused_by_its_rule(self) -> None:
+        for story, right, wrong, rule in [
+            ("", "0.2 durable 3", "", "report.durable"),
+            ("", "0.2 append 2 batch 0 1 1", "", "cast.possession"),
+            ("", "0.1 durable 3", "", "decide.quorum"),
+            (READMITTED, "0.4 append 1 batch 0 1 1", "", "readmit.holds_batches"),
+            (READMITTED, "0.4 durable 2", "", "readmit.above_promises"),
+            (READMITTED, "0.4 readmitted", "", "echo.voting"),
+            (RESTARTED, "0.4 found batch 0 1 1", "", "crash"),
+            (ELECTED, f"{SECOND} 1 cut", f"{SECOND} 1 empty", "pick.slow_path"),
+        ]:
+            with self.subTest(rule):
+                self.assertEqual(outcome(whole(story)), ACCEPTED)
+                self.assertIn(f"breaks {rule}:", outcome(whole(story).replace(right, wrong)))
+
+    def test_a_log_that_is_cut_or_mangled_accuses_nobody(self) -> None:
+        log = whole(ELECTED)
+        for bad in [*(log[:length] for length in range(20, len(log) - 1)), log[2:], log.replace("durable", "flushed")]:
+            self.assertRaises(Unreadable, outcome, bad)
