@@ -94,7 +94,11 @@ struct KeyValueInflow {
     /// Every replica removes the same keys ◆. The walk begins again after its end, since more ranges may have come meanwhile.
     func clear(from start: UInt64) -> (left: KeyRanges, next: UInt64) {
         var (found, next, looks, bytes) = ([KeyValueRecord](), start, 0, 0)
-        var left: KeyRanges { KeyRanges(ranges.all.filter { store.pointee.rangeSizes[$0].keys > 0 }) }
+        // Until the last steps, each of thousands of ranges still has keys.
+        var left: KeyRanges {
+            let hasKeys: (Int) -> Bool = { store.pointee.rangeSizes[$0].keys > 0 }
+            return ranges.spans.allSatisfy { $0.allSatisfy(hasKeys) } ? ranges : KeyRanges(ranges.all.filter(hasKeys))
+        }
         guard !left.isEmpty else { return (KeyRanges([]), 0) }
         repeat {
             _ = store.pointee.table.visitSlice(at: next) { trm_prefetch_write($0.base) }
