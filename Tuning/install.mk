@@ -42,13 +42,14 @@ install-check:
 install-test: $(STATIC_BINARY)
 	Tests/Install/run
 
-# The linker takes liburing and liblz4 from the first folder that has them, and this one has no shared ones. LZ4 is linked by the name of its
+# Foundation needs a newer libstdc++ than RHEL 9 has. The linker takes it, liburing and liblz4
+# from the first folder that has them, and this one has no shared ones. LZ4 is linked by the name of its
 # shared library, so its archive takes that name. Function names stay in the
 # binary: crash reports and profilers show them. trireme is written last, so it is up to date only if trireme-simulator and the library are too.
 $(STATIC_BINARY): Package.swift $(shell find Sources Tools -type f)
 	@./run install bench
 	@mkdir -p $(STATIC_BUILD)/lib
-	@for library in uring lz4; do \
+	@for library in uring lz4 stdc++; do \
 		file=$$(clang -print-file-name=lib$$library.a); \
 		if [ -e "$$file" ]; then ln -sf "$$file" $(STATIC_BUILD)/lib/$$([ $$library != lz4 ] || echo liblz4.so.1); \
 		else echo "install: there is no lib$$library.a here, so hosts will need the shared lib$$library"; fi; \
