@@ -2,6 +2,7 @@
 
    Three members with majorities, one slot, and one prepare at most. Any two votes decide, whatever their ballots, which only adds cases.
    A vote or a prepare may arrive at any later time, or never. A question and its answer are one step. One disk is lost at a time.
+   It also holds if the second question does not wait for all, or a readmitted member closes nobody. So it does not check those two rules.
    Each process stands for what member `me` does about member `other`. */
 #define N 3
 #define LAST (1 + LOSSES + RESTARTS)
@@ -111,7 +112,7 @@ end: do
     }
     /* The second, as `me` asks it. */
     :: d_step {
-        at[me].closer[other] && (at[me].closer[third] || !RULE(all_close_first)) && !at[me].has_told[other] ->
+        at[me].closer[other] && at[me].closer[third] && !at[me].has_told[other] ->
         learn(other, at[other].incarnation);
         at[me].has_told[other] = true;
         at[me].must_know = at[me].must_know || RULE(tells_votes) && at[other].has_voted || RULE(tells_commit_index) && at[other].knows;
@@ -129,7 +130,7 @@ end: do
         assert(at[me].has_noted || !at[me].is_decider);
         assert(at[me].has_promised || !at[me].has_answered);
         for (i : 1 .. at[me].incarnation - 1) { at[me].status[i].is_void = at[me].status[i].is_void || !at[me].has_noted }
-        EACH(i) { at[me].closed[i] = (RULE(closes_the_others) -> at[me].latest[i] : 1) }
+        EACH(i) { at[me].closed[i] = at[me].latest[i] }
         forget_answers()
     }
     od

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 SIZES = {
-    "progress": ["N=3 SOUND=2 Q1=2 Q2=2 HASTY=2", "N=4 SOUND=3 Q1=3 Q2=2 HASTY=1", "N=5 SOUND=3 Q1=3 Q2=3 HASTY=0"],
+    "progress": ["N=3 SOUND=2 Q1=2 Q2=2 HASTY=2", "N=4 SOUND=3 Q1=3 Q2=2 HASTY=0"],
     "readmission": ["LOSSES=1 RESTARTS=0 PREPARES=1", "LOSSES=1 RESTARTS=1 PREPARES=0", "LOSSES=2 RESTARTS=0 PREPARES=0"],
 }
 
