@@ -132,8 +132,9 @@ extension MergedFeed<[UInt8]> {
         #expect(try await feed.next().map { tally($0.value) } == 1)
         host.replicas[0]?.stop()
         #expect(try await host.count(in: 0) == 2)
-        try await host.count(in: 1)
         #expect(try await feed.next().map { tally($0.value) } == 2)
+        // Each shard agrees on its own time. Only the delivery above proves that shard 1's time has passed that of the event.
+        try await host.count(in: 1)
         #expect(try await feed.next()?.shard == 1)
         try await host.restart(shard: 0)
         #expect(tally(try await #require(host.replicas[0]).submit([0])) == 3)
