@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from cluster import Cluster
 from incarnation import Incarnation
-from values import Outside, Refused
+from values import Outside, Refused, rule
 
 VERBS = {name[3:]: method for name, method in vars(Incarnation).items() if name.startswith("on_")}
 ACCEPTED, NO_STEPS = "accepted", "the run has no replica that writes its steps"
@@ -36,6 +36,7 @@ class Run:
     def take(self, who: str, verb: str, *rest: str) -> None:
         if process := self._processes.get(who):
             if process.is_replaced:
+                rule("crash", process.is_frozen)
                 raise Outside("a frozen process runs beside its successor")
             try:
                 VERBS[verb](process, *rest)
@@ -76,11 +77,13 @@ def verdicts(lines: Iterable[str]) -> Iterator[Verdict]:
                 if words == END:
                     yield Verdict(mix, seed, ACCEPTED, False, count)
         except Outside as reason:
+            if str(reason) == NO_STEPS and mix != "transfers":
+                raise Unreadable(f"seed {seed} of the {mix} mix has no steps; only the transfers mix may lack them") from None
             run = None
             yield Verdict(mix, seed, f"left the specification when {reason}", False, count)
-        except Refused as rule:
+        except Refused as broken:
             run = None
-            yield Verdict(mix, seed, f"line {count} breaks {rule}: {line.strip()}", True, count)
+            yield Verdict(mix, seed, f"line {count} breaks {broken}: {line.strip()}", True, count)
         except (LookupError, TypeError, ValueError) as cause:
             raise Unreadable(f"line {number} is {line[:80].strip()!r}; the unchanged output of `trireme simulate --steps` is needed") from cause
         count = 0 if words == END else count

@@ -20,7 +20,6 @@ class Cluster:
         self.members: dict[int, Member] = {}
         self.entries: dict[str, Entry] = {}
         self.slots = [Slot("", [], {}, 1)]
-        self.announces = False
         self._terms: dict[Ballot, Term] = {}
         # By slot, the voters: those that still have their disks, and the others.
         self._reported: dict[int, dict[Vote, int]] = {}

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from cluster import Cluster
 from member import NOWHERE, Member
-from term import Term
+from term import EVERYBODY, Term
 from values import FAST, SLOW, Ballot, Outside, Refused, Vote, added, ballot_of, cut_of, each, rule
 
 
@@ -27,14 +27,14 @@ class Incarnation:
         self._member = cluster.members.setdefault(int(number), Member(int(number), disk))
         former = running.get(int(number))
         running[int(number)] = self
-        self.is_replaced = False
+        self.is_replaced = self.is_frozen = False
         # A crash may come between a readmission and its line.
         self._may_be_readmitted = disk == self._member.disk != "none"
         if former:
-            former.is_replaced = True
+            former.is_replaced, former.is_frozen = True, not self._may_be_readmitted
             if not self._may_be_readmitted:
                 cluster.lose_disk(self._member, disk)
-        cluster.announces |= "announces" in faults
+        self._announces = "announces" in faults
         self.reads_damage = "damaged" in faults
         self._log = self._member.log
         # Each process counts its records from 1.
@@ -155,6 +155,7 @@ class Incarnation:
             self._cluster.report(self._member, int(slot), vote)
         if not vote or vote[0][1] == FAST:
             self._take_part("answer")
+            rule("answer.above_snapshot", int(slot) > self._member.compacted)
             marks = self._mark(int(slot), self._cluster.term(ballot_of(ballot)))
             rule("answer.durable", self._member.bit in marks)
             rule("answer", marks[self._member.bit] == vote)
@@ -192,6 +193,9 @@ class Incarnation:
 
     # ---- The proposer ----
 
+    def on_hears(self, ballot: str, member: str) -> None:
+        self._cluster.term(ballot_of(ballot)).heard |= 1 << int(member)
+
     def on_prepare(self, text: str) -> None:
         self._prepare(ballot_of(text))
 
@@ -210,10 +214,13 @@ class Incarnation:
         if not term.leader:
             self._answer(term.ballot, self._prepare(term.ballot))
             term.leader, self._member.led = self, max(self._member.led, term.ballot)
+        # With announced quorums, answers that were only sent may show that the claim is one which a Q1 allows.
+        term.counted = EVERYBODY if self._announces else term.heard
         try:
             yield
         except Refused as refused:
-            if self._cluster.announces and str(refused).endswith(".q1"):
+            needs_answers = not str(refused).startswith("propose_after_vows") and not str(refused).endswith(".once")
+            if needs_answers and self._announces and not term.quorums.q1.within(term.heard):
                 raise Outside("announced quorums have let fewer than a Q1 elect") from None
             raise
 
@@ -244,7 +251,7 @@ class Incarnation:
             term.proposed[slot] = entry
         else:
             with self._claim("propose", term):
-                if slot >= term.opened_from:
+                if slot >= term.opened_from and slot > self._member.compacted:
                     self._mark(slot, term)
                 term.propose(slot, entry)
 
@@ -268,6 +275,7 @@ class Incarnation:
     # ---- Reads. The code begins a round again in each new epoch, so the epoch in which it is served is the one that counts. ----
 
     def on_read(self, number: str, first_status: str) -> None:
+        rule("begin_read.new_round", int(number) not in self._reads)
         self._reads[int(number)] = Read(int(first_status), {})
         self._echo_itself(self._reads[int(number)])
 

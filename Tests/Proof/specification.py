@@ -445,10 +445,12 @@ THEOREMS = {
     "one entry is decided for a slot": And(
         every(lambda n, s, v: Implies(knows(n, s, v), some(lambda r, d: decision(s, v, r, d)))),
         every(lambda s, v, r, d, w, r2, d2: Implies(And(decision(s, v, r, d), decision(s, w, r2, d2)), v == w))),
-    "all members execute the same batches in a slot": every(
-        lambda n, m, s, v, w, b: Implies(And(executes(n, s, v, b), knows(m, s, w)), executes(m, s, w, b))),
-    "a quorum durably holds the batches that a slot executes": every(lambda n, s, v: Implies(knows(n, s, v), some(lambda d: And(
-        deciders_epoch(d) == slot_epoch(s), every(lambda m, b: Implies(
-            And(decides(m, d), executes(n, s, v, b), Not(forgetful(m))), durable(m, batch(m, b)))))))),
+    # What a member executes follows from the decided entries alone.
+    "all members execute the same batches in a slot": every(lambda n, s, v, b: Implies(
+        knows(n, s, v), executes(n, s, v, b) == And(covers(v, b), Not(ordered_below(s, b))))),
+    # It also holds when all members have crashed, and none knows the entry.
+    "a quorum durably holds the batches that a slot executes": every(lambda s, v, r, d, m, b: Implies(decision(s, v, r, d), And(
+        deciders_epoch(d) == slot_epoch(s),
+        Implies(And(decides(m, d), covers(v, b), Not(ordered_below(s, b)), Not(forgetful(m))), durable(m, batch(m, b)))))),
     "a read sees all that was decided before it began": every(lambda x, s: Not(And(owed(x, s), missed(x, s)))),
 }

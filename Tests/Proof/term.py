@@ -1,9 +1,10 @@
-"""What was answered and proposed in one ballot. No line says which Q1 the owner has counted, so any that has answered may explain a proposal."""
+"""What was answered and proposed in one ballot. No line says which Q1 the owner has counted, so any whose answers have reached it may explain a proposal."""
 from collections.abc import Iterator
 
 from values import FAST, SLOW, Ballot, Quorums, Refused, Vote, rule
 
 NEVER = 1 << 62
+EVERYBODY = -1
 
 
 def subsets(members: int) -> Iterator[int]:
@@ -17,6 +18,8 @@ class Term:
     def __init__(self, ballot: Ballot, quorums: Quorums) -> None:
         self.ballot, self.quorums = ballot, quorums
         self.leader: object = None
+        # The members whose answers have reached the owner, and those that may explain its present claim.
+        self.heard = self.counted = 1 << ballot.owner
         # By the member's bit: the first slot of its answer, and its votes.
         self.answers: dict[int, tuple[int, dict[int, Vote]]] = {}
         # The answers of the second round, by slot and bit. A vow has no vote.
@@ -27,7 +30,7 @@ class Term:
         self.proposers: tuple[str, ...] = ()
 
     def _answers(self, slot: int) -> dict[int, Vote | None]:
-        return {bit: votes.get(slot) for bit, (first, votes) in self.answers.items() if first <= slot}
+        return {bit: votes.get(slot) for bit, (first, votes) in self.answers.items() if first <= slot and bit & self.counted}
 
     def _is_free(self, step: str, answers: dict[int, Vote | None]) -> bool:
         rule(step + ".q1", self.quorums.q1.within(sum(answers)))
@@ -64,5 +67,7 @@ class Term:
                 choices = {w for w in choices if self.quorums.qf.within(~q | sum(bit for bit in votes if votes[bit] == (highest, w)))}
             if not choices or entry in choices:
                 return
-        (_, path), _ = max(filter(None, answers.values()))
-        raise Refused("pick.slow_path" if path == SLOW else "pick.fast_path")
+        found = [vote for vote in answers.values() if vote]
+        highest, _ = max(found)
+        rule("pick.highest", not any(at < highest and w == entry for at, w in found))
+        raise Refused("pick.slow_path" if highest[1] == SLOW else "pick.fast_path")

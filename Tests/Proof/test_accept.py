@@ -1,20 +1,21 @@
 """accept.py on short logs that are written by hand."""
 import unittest
 
-from accept import ACCEPTED, Unreadable, verdicts
+from accept import ACCEPTED, NO_STEPS, Unreadable, verdicts
 
 FIRST, SECOND = "1:1:0:0:0", "1:2:2:0:0"
 # Members 0 and 1 of three decide a cut.
 DECIDED = f"""- run hand 1; - cluster 0 3,5,6 3,5,6 7; - entry 0 cut cut 0:1:1; - entry 0 empty nothing
     0.1 open 0 1 1; 0.1 start; 0.2 open 1 1 1; 0.2 start; 0.3 open 2 1 1 announces; 0.3 start
-    0.1 append 1 promise {FIRST}; 0.1 durable 1; 0.2 append 1 promise {FIRST}; 0.2 durable 1; 0.2 answer {FIRST} 1; 0.1 propose 1 {FIRST} 1 cut
+    0.1 append 1 promise {FIRST}; 0.1 durable 1; 0.2 append 1 promise {FIRST}; 0.2 durable 1; 0.2 answer {FIRST} 1
+    0.1 hears {FIRST} 1; 0.1 propose 1 {FIRST} 1 cut
     0.1 append 2 batch 0 1 1; 0.1 append 3 vote 1 {FIRST} 1 cut; 0.1 durable 3
     0.2 append 2 batch 0 1 1; 0.2 append 3 vote 1 {FIRST} 1 cut; 0.2 durable 3; 0.2 report {FIRST} 1 1; 0.1 commit 1 cut votes"""
 READMITTED = """0.4 open 1 2 2; 0.4 start; 0.4 commit 1 cut entries; 0.4 append 1 batch 0 1 1; 0.4 durable 1
     0.4 append 2 promise 1:2:1:0:0; 0.4 durable 2; 0.4 readmitted; 0.4 echo 1 1"""
 RESTARTED = f"0.4 open 1 2 1; 0.4 found batch 0 1 1; 0.4 found vote 1 {FIRST} 1 cut; 0.4 start"
 ELECTED = f"""0.3 append 1 promise {SECOND}; 0.3 durable 1; 0.2 append 4 promise {SECOND}; 0.2 durable 4
-    0.2 lists 1 {FIRST} 1 cut; 0.2 answer {SECOND} 1; 0.3 propose 1 {SECOND} 1 cut"""
+    0.2 lists 1 {FIRST} 1 cut; 0.2 answer {SECOND} 1; 0.3 hears {SECOND} 1; 0.3 propose 1 {SECOND} 1 cut"""
 
 
 def whole(story: str) -> str:
@@ -32,6 +33,9 @@ class AcceptTests(unittest.TestCase):
             ("", "0.2 durable 3", "", "report.durable"),
             ("", "0.2 append 2 batch 0 1 1", "", "cast.possession"),
             ("", "0.1 durable 3", "", "decide.quorum"),
+            ("", f"0.1 hears {FIRST} 1", "", "propose.q1"),
+            (RESTARTED, "0.4 start", "0.4 start\n0.2 durable 3", "crash"),
+            (RESTARTED, "0.4 start", f"0.4 start\n0.4 commit 1 cut entries\n0.4 install 1 0:1:1\n0.4 mark 1 {FIRST}", "answer.above_snapshot"),
             (READMITTED, "0.4 append 1 batch 0 1 1", "", "readmit.holds_batches"),
             (READMITTED, "0.4 durable 2", "", "readmit.above_promises"),
             (READMITTED, "0.4 readmitted", "", "echo.voting"),
@@ -41,6 +45,10 @@ class AcceptTests(unittest.TestCase):
             with self.subTest(rule):
                 self.assertEqual(outcome(whole(story)), ACCEPTED)
                 self.assertIn(f"breaks {rule}:", outcome(whole(story).replace(right, wrong)))
+
+    def test_only_the_transfers_mix_may_lack_steps(self) -> None:
+        self.assertIn(NO_STEPS, outcome("- run transfers 1\n- end\n"))
+        self.assertRaises(Unreadable, outcome, "- run standard 1\n- end\n")
 
     def test_a_log_that_is_cut_or_mangled_accuses_nobody(self) -> None:
         log = whole(ELECTED)

@@ -125,6 +125,15 @@ struct SimulationTests {
         }
     }
 
+    @Test func timersDoNotProlongAStuckCall() throws {
+        try simulate(Tally.maker(), seed: 1, faults: []) { cluster in
+            for seconds: UInt64 in [5, 15] { try cluster.submit(Tally.command(.timer, seconds * 1_000_000)) }
+            let isolated = SimulatedMember.member(try cluster.isolate(.follower))
+            let failure = #expect(throws: SimulationFailure.self) { try cluster.query(bytes(1), at: isolated) }
+            #expect(failure?.reason.contains("after 10 s") == true)
+        }
+    }
+
     @Test func aCallWithoutAQuorumSaysWhyAndFinishesAfterHealing() throws {
         try simulate(Tally.maker(), seed: 1, faults: []) { cluster in
             let session = try cluster.openSession()

@@ -90,8 +90,10 @@ package enum SimulatorCommand {
             let violations = (0..<UInt64(seeds)).compactMap { offset in
                 var lines: [String] = []
                 defer { write(lines.joined(separator: "\n")) }
-                return StepLog.run(scenario(firstSeed + offset), of: mix, seed: firstSeed + offset) { lines.append($0) }
-                    .violation
+                return RunSteps.run(scenario(firstSeed + offset), of: mix, seed: firstSeed + offset) {
+                    lines.append($0)
+                }
+                .violation
             }
             for violation in violations { tell?("\(violation)") }
             return violations.isEmpty ? 0 : 1

@@ -18,7 +18,7 @@ if CommandLine.arguments.contains("--steps") {
     // The last steps before a failed assertion matter most.
     for trap in [SIGILL, SIGTRAP, SIGSEGV] { signal(trap) { exit($0) } }
     for seed in numbers[0]..<numbers[0] + numbers[1] {
-        _ = StepLog.run(mix.scenario(seed: seed), of: mix, seed: seed, isJudged: false) { print($0) }
+        _ = RunSteps.run(mix.scenario(seed: seed), of: mix, seed: seed, isJudged: false) { print($0) }
     }
     exit(0)
 }

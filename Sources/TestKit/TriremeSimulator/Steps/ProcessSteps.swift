@@ -3,7 +3,7 @@ import TriremeCore
 import TriremeRuntime
 import TriremeStorage
 
-final class ProcessSteps: CoreObserver {
+package final class ProcessSteps: CoreObserver {
     private let name: String
     private let member: ReplicaID
     private let log: StepLog
@@ -19,16 +19,13 @@ final class ProcessSteps: CoreObserver {
     private var fastPath: (ballot: Ballot, from: UInt64) = (.none, 0)
     private var statusCounter: UInt64 = 0
 
-    init(_ birth: Birth, name: String, log: StepLog) {
-        (self.name, member, self.log) = (name, birth.replica, log)
-        let announces = birth.scenario.fileSettings(member, incarnation: birth.incarnation).announced > 0
-        let disk = birth.scenario.isVolatile ? "none" : "\(birth.joinedAs)"
-        setting = disk + (birth.isDamaged ? " damaged" : "") + (announces ? " announces" : "")
+    init(of member: ReplicaID, setting: String, log: StepLog) {
+        (name, self.member, self.setting, self.log) = (log.nameNextProcess(), member, setting, log)
     }
 
     private func write(_ line: String) { log.write(name + " " + line) }
 
-    func read(_ event: RecoveryEvent) {
+    package func read(_ event: RecoveryEvent) {
         switch event {
         case .batch(let batch, _, _): found.append(text(batch))
         case .item(let item): if let record = text(item) { found.append(record) }
@@ -36,7 +33,7 @@ final class ProcessSteps: CoreObserver {
         }
     }
 
-    func started(as generation: Generation, core: borrowing ReplicaCore) {
+    package func started(as generation: Generation, core: borrowing ReplicaCore) {
         log.readers.remove(member)
         write("open \(member) \(generation.rawValue) \(setting)")
         for record in exchange(&found, with: []) { write("found " + record) }
@@ -45,7 +42,7 @@ final class ProcessSteps: CoreObserver {
         write("start")
     }
 
-    func stepped(_ event: Event?, effects: borrowing Effects, from first: Int, core: borrowing ReplicaCore) {
+    package func stepped(_ event: Event?, effects: borrowing Effects, from first: Int, core: borrowing ReplicaCore) {
         var source = "votes"
         switch event {
         case .appended(let batch), .appendedLone(let batch, _): write("append \(core.appended) \(text(batch))")
@@ -54,6 +51,9 @@ final class ProcessSteps: CoreObserver {
         case .snapshotInstalled(let slot, let cut, _): install(slot, cut)
         case .readmitted where !core.recalling.mayHaveLostVows: write("readmitted")
         case .message(.entries, _, _): source = "entries"
+        case .message(.promise, let from, let body):
+            var reader = WireReader(body)
+            if let header = PromiseHeader.decode(&reader) { write("hears \(StepLog.text(header.ballot)) \(from)") }
         default: break
         }
         var index = core.appended
@@ -100,7 +100,7 @@ final class ProcessSteps: CoreObserver {
         }
     }
 
-    func sent(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer) {
+    package func sent(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer) {
         var reader = WireReader(body)
         let founders = log.founding.members
         if kind == .status, let status = StatusMessage.decode(body, members: founders) {
@@ -143,11 +143,12 @@ final class ProcessSteps: CoreObserver {
         let echoes = log.readers.filter { $0 != member && status.echoes[$0.index].counter > 0 }.map {
             " \($0):\(status.echoes[$0.index].generation.rawValue):\(status.echoes[$0.index].counter)"
         }
-        guard !echoes.isEmpty, !status.flags.contains(.observes) else { return }
+        // A learner's echo counts in no quorum. A member that has lost its disk must send none.
+        guard !echoes.isEmpty, !status.flags.contains(.observes) || status.flags.contains(.hasForgotten) else { return }
         write("echo \(status.epoch) \(max(status.highestVoted, status.commitIndex))\(echoes.joined())")
     }
 
-    func executes(_ step: ExecutionStep) {
+    package func executes(_ step: ExecutionStep) {
         switch step {
         case .batches(let slot, let lane, let generation, let first, let last, _):
             write("execute \(slot) \(lane) \(generation.rawValue) \(first) \(last)")
@@ -155,7 +156,7 @@ final class ProcessSteps: CoreObserver {
         }
     }
 
-    func reviewed(_ now: ReadRounds, core: borrowing ReplicaCore) {
+    package func reviewed(_ now: ReadRounds, core: borrowing ReplicaCore) {
         if now.begun > rounds.begun { write("read \(now.begun) \(statusCounter + 1)") }
         if now.passed > rounds.passed { write("serve \(now.passed)") }
         rounds = (now.begun, now.passed)

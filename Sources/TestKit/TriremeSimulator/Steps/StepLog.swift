@@ -2,7 +2,7 @@
 import TriremeCore
 
 /// One cluster's part of the log. It numbers the processes, and defines each entry before the first line that names it.
-package final class StepLog {
+final class StepLog {
     private let cluster: Int
     let founding: Quorums
     private let sink: (String) -> Void
@@ -11,34 +11,17 @@ package final class StepLog {
     /// The members with an open round of reads. Only the echoes for them are written.
     var readers: MemberSet = MemberSet()
 
-    /// Writes the run's steps. Its last line says that it has ended, and nothing of what the simulator's own checkers have found.
-    ///
-    /// - Parameter isJudged: whether those checkers end the run at the first fault that they find.
-    package static func run(
-        _ scenario: Scenario, of mix: Mix, seed: UInt64, isJudged: Bool = true, write: @escaping (String) -> Void
-    )
-        -> RunResult
-    {
-        var logs: [(wire: Wire, log: StepLog)] = []
-        write("- run \(mix.rawValue) \(seed)")
-        defer { write("- end") }
-        return scenario.run { birth in
-            let known = logs.first { $0.wire === birth.endpoint.wire }?.log
-            let log = known ?? StepLog(cluster: logs.count, founding: birth.scenario.quorums, sink: write)
-            if known == nil { logs.append((birth.endpoint.wire, log)) }
-            if !isJudged { birth.endpoint.wire.referee.isMute = true }
-            log.processes += 1
-            return try EngineParticipant(
-                birth, steps: ProcessSteps(birth, name: "\(log.cluster).\(log.processes)", log: log))
-        }
-    }
-
-    private init(cluster: Int, founding: Quorums, sink: @escaping (String) -> Void) {
+    init(cluster: Int, founding: Quorums, sink: @escaping (String) -> Void) {
         (self.cluster, self.founding, self.sink) = (cluster, founding, sink)
         write("- cluster \(cluster) \(Self.text(founding))")
     }
 
     func write(_ line: String) { sink(line) }
+
+    func nameNextProcess() -> String {
+        processes += 1
+        return "\(cluster).\(processes)"
+    }
 
     /// Its hash, since marks name it so.
     func name(_ entry: Entry) -> UInt64 {

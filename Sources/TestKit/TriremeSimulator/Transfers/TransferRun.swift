@@ -19,17 +19,17 @@ final class TransferRun {
     private var turn: Int = 0
     private var fault: String?
 
-    private init(seed: UInt64, trace: Trace, shards: TransferShardMaker) throws {
+    private init(seed: UInt64, trace: Trace, shards: [any TransferShard]) {
         (self.seed, self.trace) = (seed, trace)
-        network = TransferNetwork(
-            try (0..<3).map { try shards(seed, $0) }, seed: mixed(0x7472_616E, seed), trace: trace)
+        network = TransferNetwork(shards, seed: mixed(0x7472_616E, seed), trace: trace)
     }
 
     /// - Parameter engines: `nil` for lists.
-    static func run(seed: UInt64, trace: Trace, engines: TransferShardMaker?) -> RunResult {
+    static func run(seed: UInt64, trace: Trace, engines: TransferShardMaker?, steps: RunSteps? = nil) -> RunResult {
         var (result, fault) = (RunResult(seed: seed), String?.none)
         do {
-            let run = try TransferRun(seed: seed, trace: trace, shards: engines ?? { _, _ in OrderedShard() })
+            let shards: [any TransferShard] = try (0..<3).map { try engines?(seed, $0, steps) ?? OrderedShard() }
+            let run = TransferRun(seed: seed, trace: trace, shards: shards)
             defer { (result.situations.transfers, result.events) = (run.network.counts, run.turn) }
             fault = try run.run()
         } catch { fault = "\(error)" }

@@ -16,8 +16,9 @@ package protocol TransferShard: AnyObject {
     func settle() throws
 }
 
-/// Makes one of a seed's shards.
-package typealias TransferShardMaker = @Sendable (_ seed: UInt64, _ shard: Int) throws -> any TransferShard
+/// Makes one of a seed's shards. Its replicas write their steps, if those are wanted.
+package typealias TransferShardMaker =
+    @Sendable (_ seed: UInt64, _ shard: Int, _ steps: RunSteps?) throws -> any TransferShard
 
 extension TransferShard {
     func execute(_ step: TransactionStep) throws -> TransactionStanding {

@@ -57,6 +57,15 @@ final class Callers {
     /// By their tags.
     private var copies: [(request: Request, caller: Caller, attempt: Int)] = []
     private var alarmAt = UInt64.max
+    /// How many requests have their outcome.
+    private(set) var outcomes: UInt64 = 0
+
+    /// Whether a command without an outcome needs several batches.
+    var hasLargeCommand: Bool {
+        busy.lazy.flatMap(\.requests).contains {
+            if case .command(let bytes, _) = $0.kind { bytes.count > Members.queryBytes } else { false }
+        }
+    }
 
     init(_ members: Members, queue: EventQueue, random: CoreRandom) {
         self.members = members
@@ -171,6 +180,7 @@ final class Callers {
             if attempt == caller.attempt { giveUpMember(of: caller, request, error) }
             return
         }
+        outcomes += 1
         while caller.requests.first?.outcome != nil { caller.requests.removeFirst() }
         if caller.requests.isEmpty {
             busy.removeAll { $0 === caller }

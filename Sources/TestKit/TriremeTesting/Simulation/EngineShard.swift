@@ -4,16 +4,16 @@ import TriremeCore
 import TriremeSimulator
 
 package final class EngineShard: TransferShard {
-    package static let maker: TransferShardMaker = { try EngineShard(seed: $0, shard: $1) }
+    package static let maker: TransferShardMaker = { try EngineShard(seed: $0, shard: $1, steps: $2) }
 
     private let run: Run
     private let cluster: SimulatedCluster<SimulatedBank>
 
-    private init(seed: UInt64, shard: Int) throws {
+    private init(seed: UInt64, shard: Int, steps: RunSteps?) throws {
         run = try Run(
             Blueprint(service: SimulatedBank.init),
             quorums: Quorums(members: 3, phase1: 2, classic: 2, fast: 3, allowSingleCopy: false),
-            faults: .all, seed: seed, shard: shard, hooks: DefaultedHooks())
+            faults: .all, seed: seed, shard: shard, hooks: DefaultedHooks(), steps: steps)
         cluster = SimulatedCluster(service: run)
         // A new cluster raises its version in steps.
         for _ in 0..<100 where try read(.queues) != ShardInquiry.yes { try pass(microseconds: 20_000) }

@@ -18,7 +18,7 @@ final class Incarnation {
 
     /// - Parameter makeHost: is told where replies go.
     init(
-        _ scenario: Scenario, image: DiskImage, endpoint: Endpoint, seed: UInt64,
+        _ scenario: Scenario, image: DiskImage, endpoint: Endpoint, seed: UInt64, steps: ProcessSteps?,
         makeHost: (any ReplySink) -> CheckedHost
     ) throws {
         var settings = scenario.engineSettings(image.replica, seed: seed, incarnation: endpoint.incarnation)
@@ -41,7 +41,10 @@ final class Incarnation {
             return try Log.open(
                 disk, identity: identity, geometry: scenario.geometry, members: scenario.members,
                 quorums: scenario.quorums, options: scenario.logOptions
-            ) { (event) throws(StorageError) in try recovered.take(event) }
+            ) { (event) throws(StorageError) in
+                steps?.read(event)
+                try recovered.take(event)
+            }
         }
         guard let port = gateway.makePort(capacity: Self.outstandingCommands, replyBytes: 65_536) else {
             preconditionFailure("a new gateway has no port")
@@ -49,6 +52,10 @@ final class Incarnation {
         self.port = PortClient(port: port, capacity: Self.outstandingCommands)
         (self.host, self.endpoint, self.gateway) = (host, endpoint, gateway)
         self.engine = engine
+        if let steps {
+            steps.started(as: generation, core: self.engine.core)
+            self.engine.show(to: steps)
+        }
         self.engine.start()
     }
     deinit { port.leave() }

@@ -33,6 +33,7 @@ final class Members {
     private let log: RunLog
     private let queue: EventQueue
     private let agreement: Agreement
+    private let steps: RunSteps?
     private let wire: TriremeSimulator.Wire
     private let members: [Member]
     private var random: CoreRandom
@@ -47,9 +48,11 @@ final class Members {
         set { wire.conditions = newValue }
     }
 
-    init(_ blueprint: Blueprint, quorums: Quorums, log: RunLog, agreement: Agreement, random: inout CoreRandom) {
-        self.log = log
-        self.agreement = agreement
+    init(
+        _ blueprint: Blueprint, quorums: Quorums, log: RunLog, agreement: Agreement, steps: RunSteps?,
+        random: inout CoreRandom
+    ) {
+        (self.log, self.agreement, self.steps) = (log, agreement, steps)
         queue = log.queue
         var scenario = Scenario(seed: log.referee.seed, quorums: quorums)
         // Small, so that a start is quick, and that members soon need each other's snapshots.
@@ -114,7 +117,10 @@ final class Members {
         var schemas = SchemaSettings()
         (schemas.memory, schemas.remember) = (member.schemas, { [unowned member] in member.schemas = $0 })
         do {
-            let running = try Incarnation(scenario, image: member.image, endpoint: endpoint, seed: random.next()) {
+            let running = try Incarnation(
+                scenario, image: member.image, endpoint: endpoint, seed: random.next(),
+                steps: steps?.process(at: endpoint, in: scenario)
+            ) {
                 CheckedHost(member.program, member: id, sink: $0, agreement: agreement, log: log, schemas: schemas)
             }
             (member.running, member.generation) = (running, running.generation)

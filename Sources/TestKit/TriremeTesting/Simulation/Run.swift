@@ -26,14 +26,14 @@ final class Run {
     /// - Parameter shard: gives each cluster of one seed its own faults.
     init(
         _ blueprint: Blueprint, quorums: Quorums, faults: SimulatedFaults, seed: UInt64, shard: Int,
-        hooks: DefaultedHooks
+        hooks: DefaultedHooks, steps: RunSteps? = nil
     ) throws {
         (random, self.hooks) = (CoreRandom(seed: seed &+ UInt64(shard) << 48), hooks)
         wording = blueprint.wording
         log = RunLog(seed: seed)
         queue = log.queue
         agreement = Agreement(log: log, wording: wording)
-        members = Members(blueprint, quorums: quorums, log: log, agreement: agreement, random: &random)
+        members = Members(blueprint, quorums: quorums, log: log, agreement: agreement, steps: steps, random: &random)
         callers = Callers(members, queue: queue, random: random.fork())
         self.faults = FaultSchedule(faults, members: members, log: log, random: random.fork())
         for id in members.all { members.start(id) }
@@ -99,7 +99,11 @@ final class Run {
     ///   - request: the one that is awaited, if one is.
     func wait(for failure: @autoclosure () -> String, request: Request? = nil, until isDone: () -> Bool) throws {
         // Batches and blocks are tiny here, so a command or a state of some megabytes takes longer than the bound.
-        var progress: [UInt64] { [UInt64(agreement.batches)] + members.all.map { members[$0]?.fetchedPieces ?? 0 } }
+        // Other batches are no progress, since a periodic timer makes some in any case.
+        var progress: [UInt64] {
+            [callers.outcomes, callers.hasLargeCommand ? UInt64(agreement.batches) : 0]
+                + members.all.map { members[$0]?.fetchedPieces ?? 0 }
+        }
         var (seconds, before) = (UInt64(0), progress)
         repeat {
             if try run(atMost: Self.boundSeconds * 1_000_000_000, until: isDone) { return }
