@@ -8,6 +8,7 @@ unless a host was down by a kill during that call. Every change has to end, and 
 """
 
 import argparse
+import itertools
 import logging
 import pathlib
 import random
@@ -163,6 +164,25 @@ def found(network):
     redis.RedisCluster(host=namespaces.address(0)).mset_nonatomic({key: key * 100 for key in BALLAST})
 
 
+def remove_host_under_scans(operator):
+    """A library sends all pages of a SCAN to one node. These scans begin before the removal, and end after it."""
+    operator.ask("shard", "add", "--hosts", "0,1,2", "--id", 900)
+    operator.ask("shard", "move", "--ranges", "0-16383", "--to", 900, "--pace", "full")
+    for shard in set(operator.owned()) - {900}:
+        operator.ask("shard", "remove", shard)
+    nodes = redis.RedisCluster(host=namespaces.address(0)).execute_command("CLUSTER NODES")
+    port = next(int(name.split(":")[1]) for name, node in nodes.items() if node["slots"])
+    scans = [library(host=namespaces.address(0), port=port).scan_iter(match="ballast:*", count=10) for _, library in LIBRARIES]
+    found = [{next(scan)} for scan in scans]
+    removal = subprocess.Popen(operator.network.command(1, "host", "remove", "0"), stdout=subprocess.DEVNULL)
+    while removal.poll() is None:
+        time.sleep(5)
+        for keys, scan in zip(found, scans):
+            keys.update(itertools.islice(scan, 20))
+    if removal.returncode or any(keys.union(scan) != {key.encode() for key in BALLAST} for keys, scan in zip(found, scans)):
+        raise RuntimeError("the removal of a host has failed, or a SCAN has missed keys")
+
+
 def work(operator, options):
     found(operator.network)
     stop, end = threading.Event(), time.monotonic() + options.seconds
@@ -182,6 +202,7 @@ def work(operator, options):
         raise RuntimeError(f"these clients hang, or have done too little: {stuck}")
     if clients[0].cluster.mget_nonatomic(BALLAST) != [key.encode() * 100 for key in BALLAST]:
         raise RuntimeError("keys that nobody has changed are lost")
+    remove_host_under_scans(operator)
     print(f"chaos: {len(operator.history)} changes under {sum(client.calls for client in clients)} calls; "
           f"all {len(errors)} errors came during the {len(operator.outages)} kills of hosts")
 

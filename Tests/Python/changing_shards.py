@@ -4,6 +4,7 @@ import subprocess
 import sys
 
 import trireme
+from trireme._schema import Role, Schema
 
 KEYS = [f"k{number}" for number in range(40)]
 
@@ -23,6 +24,9 @@ settings = trireme.Settings(sys.argv[1], by_key=True, connect_timeout=60)
 with trireme.Service(settings) as busy, trireme.Service(settings) as idle, trireme.Service(settings) as consumer:
     events, count = iter(consumer.subscribe(trireme.Start.FIRST)), 1
     add(idle, count)
+    # This one has no schema, and is idle too.
+    raw, schema = trireme.Client(settings), Schema(settings)
+    nothing_added = [schema.encode(Role.COMMAND, {"add": {"key": key, "amount": 0}}) for key in KEYS]
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         changes = pool.submit(change)
         while not changes.done():
@@ -30,3 +34,5 @@ with trireme.Service(settings) as busy, trireme.Service(settings) as idle, trire
             add(busy, count)
         changes.result()
     add(idle, count + 1)
+    with raw:
+        assert [schema.decode(Role.REPLY, reply.value)["total"] for reply in raw.submit_many(nothing_added, keys=KEYS, timeout=60)] == [count + 1] * len(KEYS)

@@ -307,6 +307,38 @@ private final class World {
         #expect(world.results[0] == .unknown && world.model.executions[0] == 1)
     }
 
+    /// The shard answers command 0. Commands 1 and 2 reach it, and 3 names no key.
+    @Test(arguments: ["goodbye", "broken", "broken before"]) func onlyUntakenCommandsLeaveARemovedShard(ending: String)
+        throws
+    {
+        let world = World(seed: 0)
+        var moved: [UInt64: Int] = [:]
+        world.conversation.onMoved = { moved[$0.tag] = $0.range }
+        func write() { _ = world.conversation.write(to: StreamBuffer(), now: world.now, clock: ReplicaClock()) }
+        for tag in 0..<4 as Range<UInt64> {
+            world.submitted.append(withUnsafeBytes(of: tag, Array.init))
+            _ = try withUnsafeBytes(of: tag) {
+                try world.conversation.add(
+                    $0, count: 1, RequestTerms(deadline: nil), tag: tag, range: tag < 3 ? 70 + Int(tag) : nil)
+            }
+            while world.results[0] == nil { try world.exchangeAll() }
+        }
+        write()
+        if ending == "broken before" {
+            world.conversation.disconnect(at: world.now)
+            write()
+        }
+        if ending != "broken" { world.conversation.noteUntaken() }
+        world.conversation.disconnect(at: world.now)
+        world.conversation.giveUpAll(.removed(shard: 1))
+        try world.collect(limit: .max)
+        #expect(moved == (ending == "goodbye" ? [1: 71, 2: 72] : [:]))
+        #expect(
+            world.results
+                == (ending == "goodbye"
+                    ? [0: .reply, 3: .refused] : [0: .reply, 1: .unknown, 2: .unknown, 3: .unknown]))
+    }
+
     @Test func sessionsThatExpireAtOnceEndInTheTimeout() throws {
         let world = World(seed: 0)
         _ = try [UInt8](repeating: 0, count: 8).withUnsafeBytes {

@@ -191,7 +191,10 @@ struct Serve: ParsableCommand {
         var anyRuns: Bool { served.shards.isEmpty || served.shards.contains { $0.failure == nil || $0.isLeaving } }
         var leftAt: ContinuousClock.Instant?
         // For a moment, the command that has removed this host may still be asking it.
-        var stays: Bool { leftAt.map { .now < $0 + .seconds(served.sharding.ports.awaitsScans() ? 600 : 2) } != false }
+        var stays: Bool {
+            leftAt.map { .now < $0 + (served.sharding.ports.awaitsScans() ? HostAddresses.lingering : .seconds(2)) }
+                != false
+        }
         while anyRuns, stays, signals.goesOn() {
             if leftAt == nil, served.steward.hasLeft { leftAt = .now }
             control.serve(milliseconds: 100)

@@ -132,7 +132,7 @@ public final class RemoteClient: @unchecked Sendable {
         var terms = request.terms
         if terms.strength != nil { terms.strength = .linearizable }
         try request.bytes.span.bytes.withUnsafeBytes { (bytes) throws(TriremeError) in
-            _ = try add(bytes, count: 1, terms, tag: request.tag)
+            _ = try add(bytes, count: 1, terms, tag: request.tag, range: request.range)
         }
     }
     /// With ``RemoteSettings/failsFast``: ends all requests once the shard counts as down.
@@ -148,7 +148,7 @@ public final class RemoteClient: @unchecked Sendable {
     /// Takes requests of one length, as many as there is room for.
     @inline(__always)
     package func add(
-        _ items: UnsafeRawBufferPointer, count: Int, _ terms: RequestTerms, tag: UInt64
+        _ items: UnsafeRawBufferPointer, count: Int, _ terms: RequestTerms, tag: UInt64, range: Int? = nil
     ) throws(TriremeError) -> Int {
         try admit()
         guard items.count <= count * ClientProtocol.commandBytesMaximum else {
@@ -156,7 +156,7 @@ public final class RemoteClient: @unchecked Sendable {
                 .commandTooLarge,
                 "a request of \(items.count / count) bytes was submitted; no cluster takes more than 64 MiB: split it")
         }
-        return try conversation.add(items, count: count, terms, tag: tag)
+        return try conversation.add(items, count: count, terms, tag: tag, range: range)
     }
 
     /// Follows the events or the executed commands, without a gap or a duplicate, also across replicas. A client has 64 subscriptions at most.

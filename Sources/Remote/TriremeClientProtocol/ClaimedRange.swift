@@ -11,11 +11,6 @@ package enum ClaimedRange {
         Array(request) + [UInt8((range ?? none) & 255), UInt8((range ?? none) >> 8)]
     }
 
-    package static func of(_ item: [UInt8]) -> Int? {
-        let claimed = item.suffix(2).reversed().reduce(0) { $0 << 8 | Int($1) }
-        return claimed < KeyRange.count ? claimed : nil
-    }
-
     /// Returns the request without its claim.
     ///
     /// - Parameter range: gives that of the request's own key.

@@ -134,6 +134,9 @@ final class Connection {
 
     func answers(_ queue: RequestQueue) -> Bool { stage == .open && (abandoned.isEmpty || !abandoned.contains(queue)) }
 
+    /// Whether each request that it has submitted has its outcome in the output.
+    var hasAnsweredAll: Bool { RequestQueue.allCases.allSatisfy { answers($0) && inFlight[$0.index] == 0 } }
+
     /// Answers the oldest request of a queue. Where another replica may do better, it sends the client there instead.
     func fail(_ queue: RequestQueue, _ error: TriremeError, mayBeExecuted: Bool) {
         guard answers(queue) else { return }

@@ -35,6 +35,8 @@ final class ListenerLoop: @unchecked Sendable {
     private var ticks: Int = 0
     private var isAccepting: Bool = true
     private var isStopped: Bool = false
+    /// Once the shard was removed, no more requests are taken. A client gets this after its last outcome, and sends the rest elsewhere.
+    private var removal: TriremeError?
 
     init(
         _ signpost: Signpost, _ sockets: [ListeningSocket], _ gate: Gate, _ mailbox: Mailbox, _ limits: ListenerLimits,
@@ -172,6 +174,7 @@ final class ListenerLoop: @unchecked Sendable {
             }
         }
         served?.bulletin.tick()
+        removal = signpost?.removal
         for connection in connections.values {
             let stream = connection.stream
             // One that leaves may still be reading its last replies.
@@ -193,7 +196,7 @@ final class ListenerLoop: @unchecked Sendable {
             if connection.stage == .checking { connection.send(.status(.notReady, clock: 0)) }
             let isTold =
                 connection.stage == .open && connection.hasOutputRoom && served?.bulletin.update(connection) == true
-            if isTold || connection.stage == .checking { touch(connection) }
+            if isTold || connection.stage == .checking || removal != nil { touch(connection) }
         }
         relieveOutput(now)
     }
@@ -247,7 +250,12 @@ final class ListenerLoop: @unchecked Sendable {
             if connection.stage != .open, let verdict = try reception.read(from: connection) {
                 settle(id: connection.id, verdict)
             }
-            if let requests = served?.requests { try read(from: connection, requests) }
+            if let removal {
+                if connection.stage == .open { stream.input.removeFirst(stream.input.count) }
+                if connection.hasAnsweredAll { connection.dismiss(removal) }
+            } else if let requests = served?.requests {
+                try read(from: connection, requests)
+            }
         } catch {
             reception.note(.malformed, of: connection, detail: error.reason)
             connection.dismiss(

@@ -8,6 +8,11 @@ struct Signpost {
     /// `nil` in a cluster without shards, and for a shard that a program listens for by itself.
     let directory: ShardDirectory?
 
+    /// The goodbye of a replica whose shard was removed.
+    var removal: TriremeError? {
+        served?.shard.flatMap { directory?.ofFile.wasRemoved($0) == true ? .removed(shard: $0) : nil }
+    }
+
     /// Returns whether the connection may send requests. Otherwise it has got its answer, and is leaving.
     func admits(_ connection: Connection) -> Bool {
         do throws(TriremeError) {
@@ -18,6 +23,7 @@ struct Signpost {
             case .cluster(let wanted) where served == nil || (served?.shard != nil && served?.cluster != wanted):
                 throw redirect(connection, to: wanted)
             case .anyCluster, .cluster:
+                if let removal { throw removal }
                 do { try served?.prepare() } catch { throw TriremeError(.unavailable, error.message) }
                 return true
             }

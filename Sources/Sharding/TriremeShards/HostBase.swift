@@ -44,7 +44,7 @@ package final class HostBase: Sendable {
         let hosts = HostAdmission(
             keyedTLS: { network.cipher.session(isServer: true) },
             removedSecrets: { network.cipher.removals.load(ordering: .sequentiallyConsistent) },
-            admitsUnkeyed: { network.cipher.mode != .require && network.addresses.isOfHost($0) })
+            admitsUnkeyed: { network.cipher.mode != .require && network.addresses.mayConnect(from: $0) })
         var listeners: HostListeners?
         do {
             if !isDaemon || configuration.partitions == 1 {

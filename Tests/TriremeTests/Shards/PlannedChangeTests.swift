@@ -49,6 +49,27 @@ extension ShardHostTests {
             }
         }
 
+        /// The client stands for a router whose map is old. Only a refusal lets that send a command to another shard.
+        @Test func aRemovedShardAnswersAllThatItHasTaken() async throws {
+            let cluster = try Hosts(2, shards: [[0]])
+            let hosts = try await cluster.found(Tally())
+            try await hosts[0].raw.change(.addShard(on: [0, 1]))
+            let shard = try #require(hosts[0].raw.map[1])
+            let remote = try await RemoteCluster(
+                RemoteSettings(addresses: cluster.configuration.guideAddresses).ofShard(shard))
+            let (command, limit) = (try Wire<Int>().encode(1), long)
+            _ = try await remote.submit(command, timeout: limit)
+            let clients = (0..<4).map { _ in
+                Task {
+                    await thrown { () async throws -> Void in
+                        while true { _ = try await remote.submit(command, timeout: limit) }
+                    }
+                }
+            }
+            try await hosts[0].raw.change(.removeShard(1)) { #expect(!$0.contains("accept-loss")) }
+            for client in clients { #expect(await client.value?.code == .wrongCluster) }
+        }
+
         /// A pause of transactions holds the first move up until the second has begun.
         @Test(arguments: [false, true]) func aMoveEndsWhenItIsCancelledOrReversed(isCancelled: Bool) async throws {
             let cluster = try Hosts(2, shards: [[0], [1]])

@@ -90,6 +90,14 @@ package final class ShardAtlas: Sendable {
 
     package func refresh() async { if let map = try? await fetch?(state.withLock { $0.founding }) { extend(to: map) } }
 
+    /// Waits a moment for the news that a shard was removed. The shard's own hosts may have it before the one that is asked.
+    func awaitRemoval(of shard: Int) async {
+        for _ in 0..<20 where !wasRemoved(shard) {
+            await refresh()
+            guard !wasRemoved(shard), (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
+        }
+    }
+
     /// Waits for news of a shard that the atlas lacks. The gossip brings it to a host in a moment, and a client asks again.
     package func find(_ shard: Int) async throws(TriremeError) {
         for _ in 0..<20 {

@@ -47,7 +47,7 @@ package final class ShardRouter: Sendable {
 
     /// Whether the error says that a shard was removed, and the atlas knows where its ranges are now.
     package func learns(ofRemovalFrom error: TriremeError, of shard: Int) async -> Bool {
-        if error.isShardRemoval, !atlas.wasRemoved(shard) { await atlas.refresh() }
+        if error.isShardRemoval { await atlas.awaitRemoval(of: shard) }
         // A replica on this host has ended with its shard.
         guard error.isShardRemoval || error.code == .stopped, atlas.wasRemoved(shard) else { return false }
         dropRemoved()

@@ -46,15 +46,17 @@ final class RemoteEnd: ShardEnd {
 
     // MARK: Requests
 
-    /// Passes a request's bytes on, with the range of its key where the service checks that.
+    /// Adds one request. The range of its key travels with it where the service checks that.
     @inline(__always)
-    private func claiming(
-        _ request: UnsafeRawBufferPointer, key: trireme_bytes?,
-        _ send: (UnsafeRawBufferPointer) throws(TriremeError) -> Void
-    ) throws(TriremeError) {
+    private func add(_ request: UnsafeRawBufferPointer, key: trireme_bytes?, _ terms: RequestTerms, tag: UInt64)
+        throws(TriremeError)
+    {
+        let range = key.map { KeyRange.of(UnsafeRawBufferPointer(start: $0.data, count: $0.length)) }
+        func send(_ bytes: UnsafeRawBufferPointer) throws(TriremeError) {
+            _ = try client.add(bytes, count: 1, terms, tag: tag, range: range)
+        }
         guard claimsRanges else { return try send(request) }
-        let claimed = ClaimedRange.append(
-            key.map { KeyRange.of(UnsafeRawBufferPointer(start: $0.data, count: $0.length)) }, to: request)
+        let claimed = ClaimedRange.append(range, to: request)
         try claimed.span.bytes.withUnsafeBytes(send)
     }
 
@@ -69,11 +71,9 @@ final class RemoteEnd: ShardEnd {
         while taken < commands.count {
             let command = try commands.load(taken)
             guard command.session.number == 0 else { throw .sessionOfRemoteClient }
-            try claiming(bytes(command.data, command.length, of: "a command"), key: keys?[taken]) {
-                (bytes) throws(TriremeError) in
-                let terms = RequestTerms(deadline: try deadlines.of(command), waitsForLock: command.waitsForLock)
-                _ = try client.add(bytes, count: 1, terms, tag: command.tag)
-            }
+            let request = try bytes(command.data, command.length, of: "a command")
+            let terms = RequestTerms(deadline: try deadlines.of(command), waitsForLock: command.waitsForLock)
+            try add(request, key: keys?[taken], terms, tag: command.tag)
             taken += 1
         }
     }
@@ -85,10 +85,7 @@ final class RemoteEnd: ShardEnd {
             first.tag &+ UInt64(skipped), RequestTerms(deadline: deadline, waitsForLock: first.waitsForLock)
         )
         guard claimsRanges else { return try client.add(rest, count: rest.count / first.length, terms, tag: tag) }
-        try claiming(UnsafeRawBufferPointer(rebasing: rest.prefix(first.length)), key: nil) {
-            (bytes) throws(TriremeError) in
-            _ = try client.add(bytes, count: 1, terms, tag: tag)
-        }
+        try add(UnsafeRawBufferPointer(rebasing: rest.prefix(first.length)), key: nil, terms, tag: tag)
         return 1
     }
     func read(_ queries: SizedArray<trireme_query>, taken: inout Int) throws(TriremeError) {
@@ -105,11 +102,9 @@ final class RemoteEnd: ShardEnd {
         while taken < queries.count {
             let query = try queries.load(taken)
             let strength = try isLinearizable(taken) ? .linearizable : ReadStrength(query)
-            try claiming(bytes(query.data, query.length, of: "a query"), key: keys?[taken]) {
-                (bytes) throws(TriremeError) in
-                _ = try client.add(
-                    bytes, count: 1, RequestTerms(strength: strength, waitsForLock: isOfRouter), tag: query.tag)
-            }
+            try add(
+                bytes(query.data, query.length, of: "a query"), key: keys?[taken],
+                RequestTerms(strength: strength, waitsForLock: isOfRouter), tag: query.tag)
             taken += 1
         }
     }

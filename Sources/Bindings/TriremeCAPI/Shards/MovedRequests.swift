@@ -16,6 +16,8 @@ final class MovedRequests {
     private var lookup: (client: RemoteClient, since: ContinuousClock.Instant, isSecond: Bool)?
     /// It was removed, and the map does not say so yet.
     private var lostShard: Int?
+    /// Until then, a map that lacks a removal is asked for again.
+    private var awaitsRemovalUntil: ContinuousClock.Instant?
     private let settings: RemoteSettings
     private let epoll: Epoll
 
@@ -77,21 +79,27 @@ final class MovedRequests {
         guard waiting.isEmpty, isDrained else { return false }
         learn(ends.map)
         ends.adopt(ends.map.applying(places))
-        (draining, adopted) = ([], places)
+        (draining, adopted, awaitsRemovalUntil) = ([], places, nil)
         return true
     }
 
     /// `nil` while the map is asked for.
     private func place(of request: MovedRequest, after named: Int, in ends: ShardEnds) throws(TriremeError) -> Int? {
-        if ends.map[named] == nil || request.run == nil, !ends.map.wasRemoved(named), try !fetchMap(for: ends) {
-            return nil
+        if ends.map[named] == nil, !ends.map.wasRemoved(named), try !fetchMap(for: ends) { return nil }
+        // The shard's own hosts may know of its removal before the one that is asked.
+        while request.run == nil, !ends.map.wasRemoved(named) {
+            guard try fetchMap(for: ends) else { return nil }
+            let until = awaitsRemovalUntil ?? .now + .seconds(2)
+            awaitsRemovalUntil = until
+            guard ends.map.wasRemoved(named) || .now < until else { throw .removed(shard: named) }
         }
         var shard = named
-        if request.run == nil || ends.map.wasRemoved(named) {
+        if ends.map.wasRemoved(named) {
             // A notice does not say which of its ranges has the key.
             guard let range = request.range else { throw .removed(shard: named) }
             if places[range]?.shard == named { learn(ends.map) }
-            shard = places[range]?.shard ?? ends.map.shard(ofRange: range)
+            // It takes the same way as the requests before it, which the shard itself has sent on. A shortcut could pass them.
+            shard = ends.map.heir(of: named, range: range) ?? places[range]?.shard ?? ends.map.shard(ofRange: range)
         }
         guard let place = ends.map.shards.firstIndex(where: { $0.id == shard }) else {
             throw TriremeError(
@@ -135,5 +143,17 @@ final class MovedRequests {
                     tag: request.tag))
         }
         return remains
+    }
+}
+
+extension ShardMap {
+    /// The first remaining shard on the way that a range has taken from a removed one.
+    fileprivate func heir(of shard: Int, range: Int) -> Int? {
+        var holder: Int? = shard
+        for _ in 0...removed.count {
+            guard let gone = removed.first(where: { $0.id == holder }) else { return holder }
+            holder = gone.runs.first { $0.ranges.contains(range) }?.shard
+        }
+        return nil
     }
 }

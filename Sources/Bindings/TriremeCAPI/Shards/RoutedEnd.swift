@@ -11,7 +11,6 @@ final class RoutedEnd: ClientEnd {
     private let make: ShardEnds.Make
     /// Of a remote client. The shards of an attached one are written in C, and never move.
     private let moved: MovedRequests?
-    private var claimsRanges: Bool = false
     private var hostMap: (() -> ShardMap)?
     /// Until the map has come: the client that asks for it, and since when.
     private var lookup: (client: RemoteClient, since: ContinuousClock.Instant, timeout: Duration?)?
@@ -39,7 +38,7 @@ final class RoutedEnd: ClientEnd {
         }
         let client = try RemoteClient(settings, wantsMap: true)
         for descriptor in [bell.descriptor, try client.descriptor] { try epoll.add(descriptor) }
-        (lookup, claimsRanges) = ((client, .now, settings.timeout), settings.schema != nil)
+        lookup = (client, .now, settings.timeout)
     }
 
     var waitsLocally: Bool { hostMap != nil }
@@ -116,7 +115,7 @@ final class RoutedEnd: ClientEnd {
         throws(TriremeError)
     {
         try route(keys, taken: &taken) { (end, until, taken) throws(TriremeError) in
-            guard claimsRanges, let end = end as? RemoteEnd else {
+            guard moved != nil, let end = end as? RemoteEnd else {
                 return try end.submit(commands.prefix(until), taken: &taken)
             }
             try end.submit(commands.prefix(until), keys: keys, taken: &taken)
@@ -128,11 +127,13 @@ final class RoutedEnd: ClientEnd {
         throws(TriremeError)
     {
         try route(keys, taken: &taken) { (end, until, taken) throws(TriremeError) in
-            guard let moved, moved.knowsMoves || claimsRanges, let end = end as? RemoteEnd else {
+            guard let moved, let end = end as? RemoteEnd else {
                 return try end.read(queries.prefix(until), taken: &taken)
             }
             try end.read(queries.prefix(until), keys: keys, taken: &taken) {
-                moved.hasMoved(range: KeyRange.of(UnsafeRawBufferPointer(start: keys[$0].data, count: keys[$0].length)))
+                moved.knowsMoves
+                    && moved.hasMoved(
+                        range: KeyRange.of(UnsafeRawBufferPointer(start: keys[$0].data, count: keys[$0].length)))
             }
         }
     }

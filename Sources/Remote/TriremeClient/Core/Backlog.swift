@@ -57,6 +57,7 @@ final class Backlog {
     private let bytes: StreamBuffer = StreamBuffer()
     private let tags: StreamBuffer = StreamBuffer()
     @exclusivity(unchecked) private var runs: Fifo<Run> = Fifo()
+    @exclusivity(unchecked) private var ranges: KeptRanges = KeptRanges()
     /// The run that takes more requests. It follows `runs`.
     @exclusivity(unchecked) private var open: Run?
     /// The number of the oldest request without an outcome.
@@ -94,7 +95,10 @@ final class Backlog {
     // MARK: Requests
 
     /// Adds requests of one length. Their tags count up.
-    func append(_ items: UnsafeRawBufferPointer, count: Int, _ terms: RequestTerms, tag: UInt64) {
+    ///
+    /// - Parameter range: that of the first one's key.
+    func append(_ items: UnsafeRawBufferPointer, count: Int, _ terms: RequestTerms, tag: UInt64, range: Int?) {
+        if let range { ranges.keep(range, of: oldest + UInt64(self.count)) }
         let length = items.count / count
         var (rest, left) = (items, count)
         while left > 0 {
@@ -159,6 +163,8 @@ final class Backlog {
         return Array(items.first)
     }
 
+    var oldestRange: Int? { ranges.range(of: oldest) }
+
     /// Removes the oldest request, which is in flight, and returns its tag. Call ``release()`` after a row of these.
     @inline(__always) func removeOldest() -> UInt64 {
         defer { tags.removeFirst(8) }
@@ -168,6 +174,7 @@ final class Backlog {
 
     /// Frees the runs that are answered.
     func release() {
+        ranges.forget(below: oldest)
         while sent.runs > 0, firstInRuns + UInt64(runs[0].count) <= oldest, let run = runs.popFirst() {
             bytes.removeFirst(run.byteCount)
             firstInRuns += UInt64(run.count)
@@ -180,6 +187,9 @@ final class Backlog {
         doubtUntil = max(doubtUntil, sent.until)
         rewind(unwanted: 0)
     }
+
+    /// The connection has answered all that it has taken, and takes no more.
+    func rewindUntaken() { rewind(unwanted: 0) }
 
     /// The connection has refused the oldest request, and will refuse all that it has got. They are sent again.
     func rewindAfterRefusal() { rewind(unwanted: inFlight - 1) }
@@ -207,25 +217,29 @@ final class Backlog {
     }
 
     /// Between two connections: `keeps` sees each read, and may change its terms or remove it.
-    func review(_ keeps: (_ tag: UInt64, [UInt8], _ isAbandoned: Bool, inout RequestTerms) -> Bool) {
+    func review(_ keeps: (_ tag: UInt64, [UInt8], _ range: Int?, _ isAbandoned: Bool, inout RequestTerms) -> Bool) {
         precondition(inFlight == 0, "a connection would answer a request that has moved")
         closeRun()
-        var (kept, offset, number) = ([(tag: UInt64, bytes: [UInt8], terms: RequestTerms)](), 0, firstInRuns)
+        var (kept, offset, number) = (
+            [(tag: UInt64, bytes: [UInt8], range: Int?, terms: RequestTerms)](), 0, firstInRuns
+        )
         while let run = runs.popFirst() {
             var items = Items(
                 count: run.count, each: run.each,
                 bytes: UnsafeRawBufferPointer(rebasing: bytes.bytes[offset...].prefix(run.byteCount)))
             items.removeFirst(Int(oldest - number))
             while items.count > 0 {
-                let isAbandoned = isOldestAbandoned
-                var read = (tag: removeOldest(), bytes: Array(items.removeFirst()), terms: run.terms)
-                if keeps(read.tag, read.bytes, isAbandoned, &read.terms) { kept.append(read) }
+                let (isAbandoned, range) = (isOldestAbandoned, oldestRange)
+                var read = (tag: removeOldest(), bytes: Array(items.removeFirst()), range: range, terms: run.terms)
+                if keeps(read.tag, read.bytes, range, isAbandoned, &read.terms) { kept.append(read) }
             }
             (offset, number) = (offset + run.byteCount, oldest)
         }
         bytes.removeFirst(bytes.count)
         (firstInRuns, sent, abandoned) = (oldest, (0, 0, oldest), [:])
-        for read in kept { read.bytes.withUnsafeBytes { append($0, count: 1, read.terms, tag: read.tag) } }
+        for read in kept {
+            read.bytes.withUnsafeBytes { append($0, count: 1, read.terms, tag: read.tag, range: read.range) }
+        }
         closeRun()
     }
 

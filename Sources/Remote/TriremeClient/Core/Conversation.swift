@@ -46,7 +46,7 @@ package final class Conversation {
     private(set) var progress: Int = 0
 
     /// Takes a request whose key has moved, and with it the duty to give its tag an outcome.
-    var onMoved: ((MovedRequest) -> Void)?
+    package var onMoved: ((MovedRequest) -> Void)?
     /// While this is set, a request that finds no room is taken and refused, so that its caller can go on with other shards.
     package var failsFast: Bool = false
 
@@ -70,7 +70,9 @@ package final class Conversation {
     // MARK: Requests
 
     /// Takes requests of one length, as many as there is room for. Their tags count up.
-    package func add(_ items: UnsafeRawBufferPointer, count: Int, _ terms: RequestTerms, tag: UInt64)
+    ///
+    /// - Parameter range: that of a single request's key, where a router has named it.
+    package func add(_ items: UnsafeRawBufferPointer, count: Int, _ terms: RequestTerms, tag: UInt64, range: Int? = nil)
         throws(TriremeError) -> Int
     {
         let queue = terms.queue
@@ -84,7 +86,7 @@ package final class Conversation {
             return try refuse(count: count, tag: tag, findsRoomAfterPoll: unanswered < capacity && fitting > 0)
         }
         backlogs[queue.index].append(
-            UnsafeRawBufferPointer(rebasing: items.prefix(taken * length)), count: taken, terms, tag: tag)
+            UnsafeRawBufferPointer(rebasing: items.prefix(taken * length)), count: taken, terms, tag: tag, range: range)
         unanswered += taken
         keptBytes += taken * length
         return taken
@@ -100,7 +102,8 @@ package final class Conversation {
     private func retryLocked(dueAt now: UInt64) {
         while let waiter = lockWaiters.takeDue(at: now) {
             waiter.bytes.withUnsafeBytes {
-                backlogs[waiter.terms.queue.index].append($0, count: 1, waiter.terms, tag: waiter.tag)
+                backlogs[waiter.terms.queue.index].append(
+                    $0, count: 1, waiter.terms, tag: waiter.tag, range: waiter.range)
             }
         }
     }
@@ -164,6 +167,12 @@ package final class Conversation {
         return true
     }
 
+    /// A removed shard's replica has said goodbye. It has answered all that it took before, so the other commands are not in doubt ◆.
+    package func noteUntaken() {
+        precondition(unread == nil, "a goodbye has passed the replies before it")
+        commands.rewindUntaken()
+    }
+
     /// - Parameter fatal: the reads in which the replica has died or stalled.
     package func disconnect(at now: UInt64, fatal: [FatalRead] = []) {
         for backlog in backlogs { backlog.disconnect() }
@@ -182,7 +191,7 @@ package final class Conversation {
         if let isAbandoned { giveUpHolds(.clientIsClosed, where: isAbandoned) }
         for queue in Self.queues
         where queue.isRead && (!fatal.isEmpty || isAbandoned != nil || backlogs[queue.index].hasAbandoned) {
-            backlogs[queue.index].review { tag, bytes, isMarked, terms in
+            backlogs[queue.index].review { tag, bytes, _, isMarked, terms in
                 if !fatal.isEmpty, fatal.contains(FatalRead(bytes.dropLast(claimsRanges ? 2 : 0))) {
                     terms.isFatal = true
                     // The other reads are not to blame.
@@ -274,8 +283,9 @@ package final class Conversation {
         if refusal == .notice(.locked), isWanted,
             let terms = lockWaiters.nextTerms(after: backlog.oldestTerms, now: writtenAt)
         {
-            let bytes = backlog.oldestBytes
-            lockWaiters.add(.init(tag: backlog.removeOldest(), bytes: bytes, terms: terms), now: writtenAt)
+            let (bytes, range) = (backlog.oldestBytes, backlog.oldestRange)
+            lockWaiters.add(
+                .init(tag: backlog.removeOldest(), bytes: bytes, range: range, terms: terms), now: writtenAt)
             return 0
         }
         unanswered -= 1
@@ -283,11 +293,8 @@ package final class Conversation {
             body(backlog.removeOldest(), .refused(TriremeError(refusal)), nil)
             return 1
         }
-        let (terms, bytes) = (backlog.oldestTerms, backlog.oldestBytes)
-        onMoved(
-            MovedRequest(
-                tag: backlog.removeOldest(), bytes: bytes, run: run, range: claimsRanges ? ClaimedRange.of(bytes) : nil,
-                terms: terms))
+        let (terms, bytes, range) = (backlog.oldestTerms, backlog.oldestBytes, backlog.oldestRange)
+        onMoved(MovedRequest(tag: backlog.removeOldest(), bytes: bytes, run: run, range: range, terms: terms))
         return 0
     }
 
@@ -419,9 +426,9 @@ package final class Conversation {
     /// The shard was removed. A request that names its range can follow its key, unless a copy may have been executed here ◆.
     private func passOn(_ queue: RequestQueue) {
         let backlog = backlogs[queue.index]
-        guard claimsRanges, let onMoved, backlog.inFlight == 0, queue.isRead || !backlog.isOldestInDoubt else { return }
-        backlog.review { tag, bytes, isAbandoned, terms in
-            guard !isAbandoned, let range = ClaimedRange.of(bytes) else { return true }
+        guard let onMoved, backlog.inFlight == 0, queue.isRead || !backlog.isOldestInDoubt else { return }
+        backlog.review { tag, bytes, range, isAbandoned, terms in
+            guard !isAbandoned, let range else { return true }
             unanswered -= 1
             onMoved(MovedRequest(tag: tag, bytes: bytes, run: nil, range: range, terms: terms))
             return false

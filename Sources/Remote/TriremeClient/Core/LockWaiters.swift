@@ -5,6 +5,7 @@ struct LockWaiters {
     struct Waiter {
         let tag: UInt64
         let bytes: [UInt8]
+        let range: Int?
         let terms: RequestTerms
     }
 

@@ -216,6 +216,7 @@ final class Connector {
         case .schemas(let found): try schemas?.take(found)
         case .goodbye(let error):
             if link.health != .stuck { link.suspects.noteGoodbye() }
+            if error.isShardRemoval { conversation.noteUntaken() }
             throw error
         case .fatalRead(let read): link.suspects.note(read)
         case .subscriptionEnded(let id, let error) where error.code == .trimmed:

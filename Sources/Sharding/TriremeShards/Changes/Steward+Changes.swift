@@ -93,7 +93,7 @@ extension Steward {
                 ?? "shard \(id): starting on \(Configuration.list("host", founders))"
         case .removeShard, .keepShard:
             let isRemoval = change.kind == .removeShard(id)
-            guard let shard = directory.layout.shard(id) else {
+            guard directory.layout.shard(id) != nil else {
                 return isRemoval ? nil : try cancelled("shard \(id) is removed")
             }
             guard let removal = records.removals[id] else {
@@ -102,8 +102,7 @@ extension Steward {
             guard removal.isCancelled != isRemoval else {
                 return try cancelled("shard \(id) \(isRemoval ? "stays" : "is being removed")")
             }
-            return await notes(onShard: id, at: shard.members.map(\.host))
-                ?? Self.waitsForQuorum(id)
+            return await notes(onMembersOf: id, in: directory) ?? "shard \(id): its hosts are at work"
         case .drainHost(_, let leaves):
             guard let host = records.hosts[id] else { return nil }
             guard host.stage != .active else { return try cancelled("host \(id) stays") }

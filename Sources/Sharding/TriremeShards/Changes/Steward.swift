@@ -247,6 +247,12 @@ package final class Steward: Sendable {
         case .endFounding(let shard):
             try await proposer.change { $0.records.founders[shard]?.removeAll { $0.host == id } }
         case .discard(let shard):
+            // Commands in flight need the shard's quorum, and its other hosts may learn of the removal a little later.
+            if directory.layout.removedShards.contains(where: { $0.id == shard }),
+                replica?.host.board.report.readiness == .ready
+            {
+                try? await Task.sleep(for: .seconds(2))
+            }
             await runner?.stop(shard: shard)
             try await awayFromTasks { [local] in Result { () throws(TriremeError) in try local.discard(shard) } }.get()
             logger.notice("directory: shard \(shard) has left this host, and its data here is deleted")

@@ -1,11 +1,16 @@
 // Where the other hosts' gossip is, and from which addresses hosts may send.
 
-struct HostAddresses: Sendable {
+package struct HostAddresses: Sendable {
+    /// How long a removed host may go on with its clients' SCANs. It reads their pages from the other hosts.
+    package static let lingering: Duration = .seconds(600)
+
     /// Of the hosts whose names are known.
     private(set) var places: [Int: HostPort] = [:]
     /// Of the hosts that were removed. They are told so, and are not listened to.
     private(set) var departed: [Int: UInt32] = [:]
     private var sources: Set<UInt32> = []
+    /// By address: until when a host that was just removed may connect.
+    private var lingerers: [UInt32: ContinuousClock.Instant] = [:]
     private(set) var numbers: [String: UInt32] = [:]
     private(set) var hasNames: Bool = false
 
@@ -23,6 +28,10 @@ struct HostAddresses: Sendable {
             found[host.key] =
                 earlier?.departed[host.key] ?? earlier?.numbers[host.value]
                 ?? (try? HostName.onlyAddress(host.value, "")) ?? 0
+        }
+        lingerers = earlier?.lingerers ?? [:]
+        for host in departed.keys {
+            if let place = earlier?.places[host] { lingerers[place.address] = .now + Self.lingering }
         }
         let hosts = configuration.members + file.filter { departed[$0.id] == nil }
         let names =
@@ -47,5 +56,8 @@ struct HostAddresses: Sendable {
     /// A connection to any loopback address comes from 127.0.0.1.
     func isOfHost(_ address: UInt32) -> Bool {
         sources.contains(address) || address >> 24 == 127 && sources.contains { $0 >> 24 == 127 }
+    }
+    func mayConnect(from address: UInt32) -> Bool {
+        isOfHost(address) || lingerers[address].map { .now < $0 } == true
     }
 }
