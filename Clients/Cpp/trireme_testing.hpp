@@ -52,7 +52,8 @@ protected:
 
     static trireme_test_options native(const options &settings, detail::hooks &hooks) {
         trireme_test_options raw{sizeof raw, settings.partitions, &hooks.machine, &hooks, nullptr, settings.version, settings.members, settings.seeds, settings.spared_faults};
-        if constexpr (requires { &M::invariant; }) raw.invariant = [](void *, const void *state) -> int {
+        static_assert(!detail::hides_invariant<M>, "no test would check this invariant: make `bool invariant() const` public, or rename that member");
+        if constexpr (detail::has_invariant<M>) raw.invariant = [](void *, const void *state) -> int {
             return detail::succeeds("invariant", [&]() -> bool { return detail::adapter<M>::of(state).invariant(); });
         };
         return raw;

@@ -27,10 +27,14 @@ struct account {
     std::optional<uint64_t> next_timer() const { return kept.alarm ? std::optional(kept.alarm) : std::nullopt; }
     void fire(trireme::moment &moment) { kept.alarm = 0, moment.emit("rang"); }
     void session_ended(uint64_t, bool, trireme::moment &moment) { moment.emit("left"); }
-    bool invariant() const { return planted != bug::none || kept.total < 5; }
     uint64_t digest() const { return kept.total; }
     void snapshot(trireme::snapshot_writer &writer) const { writer.write(kept); }
     void restore(trireme::bytes data, uint32_t) { if (planted != bug::forgets_total) kept = *value_of<decltype(kept)>(data); }
+#ifdef HIDES_INVARIANT
+private:
+#endif
+    bool invariant(uint64_t limit) const { return kept.total < limit; }
+    bool invariant() const { return planted != bug::none || invariant(5); }
 };
 auto with(bug planted) { return [planted](trireme::place) { return account{planted}; }; }
 

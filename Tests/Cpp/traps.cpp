@@ -1,5 +1,7 @@
 // What a program may get wrong with trireme.hpp. It is built without exceptions.
-//   traps DIRECTORY PORT [free | exit]     free: `apply` frees its replica, which has to abort. exit: the process exits under load
+//   traps DIRECTORY PORT [MODE]
+// free: `apply` frees its replica, which has to abort. exit: the process exits under load. global: the same with a global replica and agent.
+// quit: `apply` of a global replica exits with 3.
 #include <atomic>
 #include <thread>
 #include <trireme.hpp>
@@ -24,8 +26,22 @@ struct table {
     ~table() { is_destroyed = true, std::this_thread::sleep_for(50ms); }
 } prices;
 
+// `destruction` outlives the global replica, and checks that its state machine was destroyed.
+std::atomic<int> machines;
+struct witness {
+    ~witness() { CHECK(!is_expected || machines == 0); }
+    bool is_expected = false;
+} destruction;
+std::optional<trireme::replica> global;
+std::optional<trireme::agent> global_agent;
+
 struct machine {
+    std::shared_ptr<void> life{(machines++, nullptr), [](void *) { machines--; }};
+
     void apply(trireme::bytes data, trireme::command &command) {
+        // C++ destroys it before the global replica.
+        static table made_late;
+        if (text_of(data) == "quit") std::exit(3);
         CHECK(!is_destroyed && command.user().empty());
         executed++;
         trireme::replica *own = running;
@@ -46,6 +62,19 @@ void arrays_end_within_their_bounds() {
     CHECK(text_of(bytes_of(fields.full)) == "ab" && trireme::field_of(fields.with_zero).size() == 3 && bytes_of("text").size() == 4);
 }
 
+[[noreturn]] void exit_with_globals(const trireme::options &options, bool quits) {
+    global.emplace(options, trireme::make<machine>);
+    destruction.is_expected = !quits;
+    global_agent.emplace(global->start_agent({}, [quits](trireme::turn &turn) {
+        CHECK(!is_destroyed);
+        turn.collect([](auto &&...) {});
+        turn.wants_room = true;
+        if (turn.has_room) static_cast<void>(turn.submit(bytes_of(quits ? "quit" : "x"), 0));
+    }));
+    while (executed < 10) std::this_thread::sleep_for(1ms);
+    std::exit(0);
+}
+
 [[noreturn]] void exit_under_load() {
     std::thread([client = running.load()->attach()]() mutable {
         while (true) client.execute(bytes_of("x"));
@@ -63,6 +92,7 @@ int main(int argc, char **argv) {
         .cluster_json = R"({"clusterID": "0123456789abcdef0123456789abcdef", "interface": "lo", "allowSingleCopy": true, "refuseAfterMilliseconds": 60000,
             "log": {"segmentMebibytes": 1, "segments": 8}, "members": [{"id": 0, "address": "127.0.0.1"}], "group": {"port": )" + std::string(argv[2]) + "}}",
         .directory = argv[1] + mode, .format = true};
+    if (mode == "global" || mode == "quit") exit_with_globals(options, mode == "quit");
     running = new trireme::replica(options, trireme::make<machine>);
     if (mode == "exit") exit_under_load();
     CHECK(text_of(running.load()->attach().execute(bytes_of(mode == "free" ? mode : "wait"))) == "refused");

@@ -115,6 +115,9 @@ traps() {
         || die "languages: trireme.hpp does not build without exceptions"
     timeout 180 ./traps traps.data $((GROUP + 100)) 2>traps.log || die "languages: a test in traps.cpp has failed"
     timeout 180 ./traps traps.data $((GROUP + 100)) exit 2>traps.log || die "languages: a state machine ran while exit destroyed its globals"
+    timeout 180 ./traps traps.data $((GROUP + 100)) global 2>traps.log || die "languages: a global replica ran a callback after exit had destroyed a static"
+    timeout 180 ./traps traps.data $((GROUP + 100)) quit 2>traps.log || status=$?
+    [ $status = 3 ] || die "languages: exit(3) in a global replica's apply gave $status"
     { (ulimit -c 0 && timeout 180 ./traps traps.data $((GROUP + 100)) free 2>traps.log) || status=$?; } 2>/dev/null
     [ $status = 134 ] && grep -q 'freed in a callback' traps.log || die "languages: freeing a replica in apply gave $status"
     g++ -std=c++20 -fsyntax-only -isystem "$LIBRARY/include" "$ROOT/Tests/Cpp/warnings.cpp" 2>traps.log || die "languages: warnings.cpp does not build"
@@ -126,6 +129,8 @@ kit() {
     read -ra flags < <(pkg-config --cflags --libs trireme-testing)
     { g++ -std=c++20 -Wall -Wextra -Werror -fsanitize=address,undefined "$ROOT/Tests/Cpp/kit.cpp" "${flags[@]}" -o kit && timeout 180 ./kit; } >kit.log 2>&1 \
         || die "languages: a test in kit.cpp has failed"
+    ! g++ -std=c++20 -fsyntax-only -DHIDES_INVARIANT "$ROOT/Tests/Cpp/kit.cpp" "${flags[@]}" 2>kit.log && grep -q 'no test would check' kit.log \
+        || die "languages: a private invariant is ignored"
     { (ulimit -c 0 && TRIREME_SEED=7 ./kit abort 2>kit.log) || true; } 2>/dev/null
     grep -q 'TRIREME_SEED=7' kit.log || die "languages: a simulation that aborts names no seed"
 }

@@ -134,6 +134,27 @@ import Trireme
         #expect(seen.all == ["sent", "unknown 3", "last"] && agent.hasEnded)
     }
 
+    @Test func anAgentThatWaitsForRoomLearnsOfALostQuorum() async throws {
+        let (cluster, seen) = (TestCluster(durability: .memory), Seen())
+        cluster.configuration.refuseAfterMilliseconds = 1_000
+        for id in 0..<3 { try await cluster.start(id, format: true) }
+        let command = [UInt8](repeating: 0, count: 16)
+        try cluster.replicas[0]!.startAgent { client in
+            client.collect { _, _ in if seen.all.isEmpty { seen.add("answered") } }
+            client.wantsRoom = true
+            if client.hasRoom { try? client.submit(command.span.bytes, tag: 0) }
+            guard client.isRefusing, seen.all == ["answered", "stopped"] else { return }
+            do throws(TriremeError) { try client.submit(command.span.bytes, tag: 0) } catch {
+                seen.add("\(error.code == .unavailable)")
+            }
+        }
+        try await waitUntil { !seen.all.isEmpty }
+        for id in 1...2 { cluster.stop(id) }
+        seen.add("stopped")
+        try await waitUntil { seen.all.count == 3 }
+        #expect(seen.all.last == "true")
+    }
+
     @Test func aPauseIsReportedAsTheAgentsAndHoldsNoStopUp() async throws {
         let (cluster, seen) = (TestCluster(members: 1, durability: .memory), Seen())
         let (logger, lines) = Journal.make()

@@ -96,7 +96,7 @@ private:
 namespace detail {
 template <class T> T &any();
 // Only a class that has a name, however private, makes it ambiguous beside this one's.
-struct hook_names { int snapshot_piece, snapshot_end, snapshot_backlog, restore_piece, next_timer, fire, session_ended, answer, route, newest_version, apply_all, answer_all; };
+struct hook_names { int snapshot_piece, snapshot_end, snapshot_backlog, restore_piece, next_timer, fire, session_ended, answer, route, newest_version, apply_all, answer_all, invariant; };
 template <class M> struct beside_hook_names : M, hook_names { beside_hook_names(); };
 #define TRIREME_NAMED(name) \
     template <class M> concept hides_##name = !has_##name<M> && std::is_class_v<M> && !std::is_final_v<M> && !std::has_virtual_destructor_v<M> && \
@@ -110,6 +110,8 @@ TRIREME_OPTIONAL(snapshot_end, );
 TRIREME_OPTIONAL(snapshot_backlog, );
 TRIREME_OPTIONAL(restore_piece, any<const trireme_piece>());
 TRIREME_OPTIONAL(next_timer, );
+// Only trireme_testing.hpp looks for this one.
+TRIREME_OPTIONAL(invariant, );
 TRIREME_OPTIONAL(fire, any<moment>());
 TRIREME_OPTIONAL(session_ended, uint64_t{}, true, any<moment>());
 TRIREME_OPTIONAL(answer, bytes{}, any<query>());

@@ -68,6 +68,10 @@ impl Turn<'_> {
     pub fn has_room(&self) -> bool {
         self.raw.has_room != 0
     }
+    /// The replica takes no commands now, for example without a quorum. No room comes meanwhile, and `send` says why.
+    pub fn is_refusing(&self) -> bool {
+        self.raw.is_refusing != 0
+    }
     /// No call follows. [`collect`](Self::collect) returns every tag that is left.
     pub fn is_last(&self) -> bool {
         self.raw.is_last != 0

@@ -151,7 +151,7 @@ structs! {
     trireme_attach_options { size: u32, outstanding: u32, extra_copies: u32, reserved: u32 }
     trireme_turn {
         size: u32, is_readable: u32, has_room: u32, is_last: u32, now_ns: u64, call_at_ns: u64, wants_room: u32, watches_descriptor: u32,
-        stops: u32, reserved: u32,
+        stops: u32, is_refusing: u32,
     }
     trireme_agent_options {
         size: u32, flags: u32, work: Option<unsafe extern "C" fn(*mut c_void, *mut trireme_client, *mut trireme_turn)>, user: *mut c_void,

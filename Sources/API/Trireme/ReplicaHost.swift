@@ -345,6 +345,12 @@ package final class ReplicaHost: Sendable {
     package var hasEnded: Bool { reactor.hasEnded || ending.isAbandoned }
     /// Whether a stop has given up on threads that still run.
     package var isLeftBehind: Bool { ending.isAbandoned && !reactor.hasEnded }
+    /// Ends its clients and feeds, and waits for nothing.
+    package func leaveBehind() {
+        for chore in chores { chore.cancel() }
+        ending.leaveBehind()
+        feeds.close()
+    }
     /// The embedder hears of a failure before its stop returns, unless its logger or its callback hangs.
     private func awaitNotice() { if failure != nil { relay.flush(milliseconds: 2_000) } }
     package func stop() {

@@ -56,14 +56,14 @@ public final class Agent: Sendable {
     public func wake() { agents.wake(for: seat) }
 
     /// Ends the agent, and waits for its last call. On the reactor's own thread it does not wait, nor for a replica that its stop has left behind.
-    public func stop() { stop(waitsForAbandoned: false) }
+    public func stop() { stop { !ending.isAbandoned } }
 
-    package func stop(waitsForAbandoned: Bool, waits: Bool = true) {
+    package func stop(waitingWhile waits: () -> Bool) {
         // A child of fork has no reactor.
         guard getpid() == process else { return }
         seat.isStopped.store(true, ordering: .releasing)
         wake()
-        while waits, !hasEnded, !reactor.isCurrent, waitsForAbandoned || !ending.isAbandoned { usleep(100) }
+        while !hasEnded, !reactor.isCurrent, waits() { usleep(100) }
     }
 }
 

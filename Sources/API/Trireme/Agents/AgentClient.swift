@@ -123,6 +123,8 @@ public struct AgentClient: ~Copyable {
     public var isLastCall: Bool { turn.isLast }
     /// Whether a batch leaves right after this call, and is not full yet. It is only ever true while ``wantsRoom`` is set.
     public var hasRoom: Bool { turn.isOffer && !base.port.hasFullBuffer }
+    /// Whether the replica takes no commands now, for example without a quorum. No room comes meanwhile, and a submission throws the reason.
+    public var isRefusing: Bool { base.port.refusal != nil }
     /// While this is set, the agent also gets a call whenever a batch can leave. An agent with a backlog then submits nothing that has to wait.
     public var wantsRoom: Bool {
         get { turn.wantsRoom }

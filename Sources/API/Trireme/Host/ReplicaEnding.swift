@@ -70,13 +70,19 @@ final class ReplicaEnding: Sendable {
         stop()
     }
 
-    private func abandon(_ reason: String) {
+    /// Asks the reactor to end, and does not wait. Its clients learn at once that their outcomes are unknown.
+    func leaveBehind() {
+        reactor.requestStop()
         let ports = state.withLock { state in
             state.isAbandoned = true
             return state.ports.compactMap(\.port)
         }
         for port in ports { port.abandon() }
         reactor.board.close()
+    }
+
+    private func abandon(_ reason: String) {
+        leaveBehind()
         log.tell(
             .warning(
                 "stop: the replica is left behind, since \(reason); it keeps its ports and its data directory until that is over or the process ends"

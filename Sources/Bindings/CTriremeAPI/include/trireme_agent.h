@@ -21,7 +21,8 @@ typedef struct trireme_turn {
     uint32_t wants_room;         /* Also a call whenever a batch can leave. */
     uint32_t watches_descriptor; /* Clear it while you take no input, or a readable descriptor keeps the replica busy. */
     uint32_t stops;              /* The next call is the last. */
-    uint32_t reserved;
+    /* The library sets this one. The replica takes no commands now, for example without a quorum: a submit says why. */
+    uint32_t is_refusing;
 } trireme_turn;
 
 enum { TRIREME_WATCH = 1 }; /* An agent's flag: `descriptor` is set. */
@@ -43,7 +44,8 @@ typedef struct trireme_agent_options {
 int trireme_start_agent(trireme_replica *replica, const trireme_agent_options *options, trireme_agent **agent, trireme_error *error);
 /* Asks for a call soon. Any thread. */
 int trireme_wake_agent(trireme_agent *agent, trireme_error *error);
-/* Ends the agent, and waits for its last call. In a callback it does not wait, and the last call comes later. */
+/* Ends the agent, and waits for its last call. In a callback it does not wait, and the last call comes later.
+ * While exit() holds the callbacks back, no last call comes. */
 void trireme_agent_free(trireme_agent *agent);
 
 #ifdef __cplusplus

@@ -22,9 +22,14 @@ enum Callback {
         trm_callback_resume()
     }
 
-    /// The caller would free its `user` next, and the callback's state would go while it is in use.
-    static func prepareToFree() {
-        guard (try? prepareToWait()) == nil else { return }
+    /// Frees a replica or a host. During `exit`, waiting for its end would run callbacks whose statics are destroyed, so it is left behind.
+    static func free(end: () -> Void, leaveBehind: () -> Void) {
+        guard !trm_callback_try_shut() else { return leaveBehind() }
+        if (try? prepareToWait()) != nil {
+            end()
+            return trm_callback_note_end()
+        }
+        // The caller would free its `user` next, and the callback's state would go while it is in use.
         let sentence =
             "trireme: a replica or a host was freed in a callback, which still uses its state: free it on another thread\n"
         _ = write(STDERR_FILENO, sentence, sentence.utf8.count)

@@ -34,6 +34,11 @@ final class CallbackStates {
         for machine in partitions { machine.endSnapshot() }
         for machine in exchange(&partitions, with: []) { callbacks.destroy?(machine.state) }
     }
+    /// Other threads may still refer to the states, but reach no callback. If a callback has called `exit`, its state may be half changed.
+    func destroyAtExit() {
+        guard !Callback.isRunning else { return }
+        for machine in partitions { callbacks.destroy?(machine.state) }
+    }
 
     var machines: StateMachines {
         callbacks.route == nil

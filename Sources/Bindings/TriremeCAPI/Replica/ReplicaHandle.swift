@@ -52,6 +52,10 @@ final class ReplicaHandle: @unchecked Sendable {
 
     static func checked(_ options: trireme_options) throws(TriremeError) -> (Configuration, directory: String) {
         try Callback.prepareToWait()
+        guard !trm_callback_is_shut() else {
+            throw TriremeError(
+                .stopped, "the process is exiting, and has freed its replicas: open this one before that")
+        }
         try check(flags: options.flags, known: TRIREME_FORMAT | TRIREME_JOIN, of: "the options")
         try check(reserved: options.reserved, of: "the options")
         let (configuration, directory) = (
@@ -118,6 +122,12 @@ final class ReplicaHandle: @unchecked Sendable {
         states?.destroy()
     }
 
+    /// In the place of ``end()``, when the process exits and the replica's threads can no longer reach a callback.
+    func leaveBehind() {
+        replica.host.leaveBehind()
+        states?.destroyAtExit()
+    }
+
     static func at(_ pointer: UnsafeRawPointer?) throws(TriremeError) -> ReplicaHandle {
         try Callback.prepareToWait()
         return try withoutWaiting(at: pointer)
@@ -160,6 +170,7 @@ public func stopReplica(_ pointer: UnsafeRawPointer?, _ timeout: UInt32, _ error
 @_cdecl("trireme_replica_free")
 public func freeReplica(_ pointer: UnsafeRawPointer?) {
     guard let pointer, (try? ReplicaHandle.withoutWaiting(at: pointer))?.isOwnedByCaller == true else { return }
-    Callback.prepareToFree()
-    Unmanaged<ReplicaHandle>.fromOpaque(pointer).takeRetainedValue().end()
+    let handle = Unmanaged<ReplicaHandle>.fromOpaque(pointer)
+    Callback.free(
+        end: { handle.takeRetainedValue().end() }, leaveBehind: { handle.takeUnretainedValue().leaveBehind() })
 }

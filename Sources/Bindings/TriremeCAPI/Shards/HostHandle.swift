@@ -57,6 +57,11 @@ final class HostHandle: @unchecked Sendable {
             let all = made.withLock { exchange(&$0, with: Made()) }
             for states in all.used + all.unused.values { states.destroy() }
         }
+        /// A start that waits for its callback holds the lock for ever.
+        func destroyAtExit() {
+            guard let all = made.withLockIfAvailable({ exchange(&$0, with: Made()) }) else { return }
+            for states in all.used + all.unused.values { states.destroyAtExit() }
+        }
     }
 
     private let host: ShardHost
@@ -107,6 +112,10 @@ final class HostHandle: @unchecked Sendable {
         // A shard that the directory has just brought may still be starting.
         host.waitForStarts()
         Self.end(started, notices, machines)
+    }
+    fileprivate func leaveBehind() {
+        for handle in started.handles.withLock({ Array($0.values) }) { handle.leaveBehind() }
+        machines.destroyAtExit()
     }
     private static func end(_ started: Started, _ notices: Notices, _ machines: Machines) {
         for handle in started.former.withLock({ $0 }) + started.handles.withLock({ $0.values }) { handle.end() }
@@ -185,8 +194,9 @@ public func stopHost(_ pointer: UnsafeRawPointer?, _ timeout: UInt32, _ error: E
 @_cdecl("trireme_host_free")
 public func freeHost(_ pointer: UnsafeRawPointer?) {
     guard let pointer, (try? HostHandle.withoutWaiting(at: pointer))?.notices.isInChild == false else { return }
-    Callback.prepareToFree()
-    Unmanaged<HostHandle>.fromOpaque(pointer).takeRetainedValue().end()
+    let handle = Unmanaged<HostHandle>.fromOpaque(pointer)
+    Callback.free(
+        end: { handle.takeRetainedValue().end() }, leaveBehind: { handle.takeUnretainedValue().leaveBehind() })
 }
 
 @_cdecl("trireme_reload_host_access")
