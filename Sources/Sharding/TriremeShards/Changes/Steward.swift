@@ -248,9 +248,7 @@ package final class Steward: Sendable {
             try await proposer.change { $0.records.founders[shard]?.removeAll { $0.host == id } }
         case .discard(let shard):
             // Commands in flight need the shard's quorum, and its other hosts may learn of the removal a little later.
-            if directory.layout.removedShards.contains(where: { $0.id == shard }),
-                replica?.host.board.report.readiness == .ready
-            {
+            if local.replicas[shard] != nil, directory.layout.removedShards.contains(where: { $0.id == shard }) {
                 try? await Task.sleep(for: .seconds(2))
             }
             await runner?.stop(shard: shard)
