@@ -5,6 +5,7 @@
 
 Clients count, also in pipelines and across shards, and new ones start at any host's respPort. An error or a wrong count fails the run,
 unless a host was down by a kill during that call. Every change has to end, and a move that exits with 0 has to have moved its ranges.
+In the end, a host is removed while both libraries scan through it.
 """
 
 import argparse
@@ -166,9 +167,8 @@ def found(network):
 
 def remove_host_under_scans(operator):
     """A library sends all pages of a SCAN to one node. These scans begin before the removal, and end after it."""
-    operator.ask("shard", "add", "--hosts", "0,1,2", "--id", 900)
-    operator.ask("shard", "move", "--ranges", "0-16383", "--to", 900, "--pace", "full")
-    for shard in set(operator.owned()) - {900}:
+    operator.ask("shard", "add", "--hosts", "0,1,2")
+    for shard in sorted(operator.owned())[:-1]:
         operator.ask("shard", "remove", shard)
     nodes = redis.RedisCluster(host=namespaces.address(0)).execute_command("CLUSTER NODES")
     port = next(int(name.split(":")[1]) for name, node in nodes.items() if node["slots"])

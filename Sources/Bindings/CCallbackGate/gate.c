@@ -99,7 +99,10 @@ void trm_callback_note_end(void) { replicas--; }
 
 bool trm_callback_try_shut(void) {
     // The callback that has called exit() never returns, so its replica cannot end.
-    if (here.is_exiting && here.depth > 0) gate = SHUT;
+    if (here.is_exiting && here.depth > 0) {
+        gate = SHUT;
+        await_others();
+    }
     if (replicas == 1 && trm_callback_is_held_here()) move_gate(HELD, SHUT);
     return gate == SHUT;
 }

@@ -92,7 +92,8 @@ package final class ShardAtlas: Sendable {
 
     /// Waits a moment for the news that a shard was removed. The shard's own hosts may have it before the one that is asked.
     func awaitRemoval(of shard: Int) async {
-        for _ in 0..<20 where !wasRemoved(shard) {
+        let deadline = ContinuousClock.now + .seconds(2)
+        while !wasRemoved(shard), .now < deadline {
             await refresh()
             guard !wasRemoved(shard), (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
         }

@@ -123,9 +123,16 @@ final class ReplicaHandle: @unchecked Sendable {
     }
 
     /// In the place of ``end()``, when the process exits and the replica's threads can no longer reach a callback.
-    func leaveBehind() {
-        replica.host.leaveBehind()
-        states?.destroyAtExit()
+    static func leaveBehind(_ handles: [ReplicaHandle]) {
+        for handle in handles { handle.replica.host.leaveBehind() }
+        guard !Callback.isRunning else { return }
+        // A replica that needs no more callback ends in order. Another one has not crashed in the callback that it waits for.
+        let deadline = ContinuousClock.now + .milliseconds(500)
+        while .now < deadline, handles.contains(where: \.replica.host.isLeftBehind) { usleep(1_000) }
+        for handle in handles {
+            handle.replica.host.calls.close()
+            handle.states?.destroyAtExit()
+        }
     }
 
     static func at(_ pointer: UnsafeRawPointer?) throws(TriremeError) -> ReplicaHandle {
@@ -172,5 +179,6 @@ public func freeReplica(_ pointer: UnsafeRawPointer?) {
     guard let pointer, (try? ReplicaHandle.withoutWaiting(at: pointer))?.isOwnedByCaller == true else { return }
     let handle = Unmanaged<ReplicaHandle>.fromOpaque(pointer)
     Callback.free(
-        end: { handle.takeRetainedValue().end() }, leaveBehind: { handle.takeUnretainedValue().leaveBehind() })
+        end: { handle.takeRetainedValue().end() },
+        leaveBehind: { ReplicaHandle.leaveBehind([handle.takeUnretainedValue()]) })
 }

@@ -114,7 +114,7 @@ final class HostHandle: @unchecked Sendable {
         Self.end(started, notices, machines)
     }
     fileprivate func leaveBehind() {
-        for handle in started.handles.withLock({ Array($0.values) }) { handle.leaveBehind() }
+        ReplicaHandle.leaveBehind(started.handles.withLock { Array($0.values) })
         machines.destroyAtExit()
     }
     private static func end(_ started: Started, _ notices: Notices, _ machines: Machines) {

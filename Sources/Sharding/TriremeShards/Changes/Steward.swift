@@ -248,7 +248,10 @@ package final class Steward: Sendable {
             try await proposer.change { $0.records.founders[shard]?.removeAll { $0.host == id } }
         case .discard(let shard):
             // Commands in flight need the shard's quorum, and its other hosts may learn of the removal a little later.
-            if local.replicas[shard] != nil, directory.layout.removedShards.contains(where: { $0.id == shard }) {
+            // A shard that was given up may still believe that it owns keys, so it ends at once.
+            if local.replicas[shard] != nil,
+                directory.layout.removedShards.contains(where: { $0.id == shard && !$0.wasGivenUp })
+            {
                 try? await Task.sleep(for: .seconds(2))
             }
             await runner?.stop(shard: shard)
