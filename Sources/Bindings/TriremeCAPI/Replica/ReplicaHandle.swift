@@ -126,7 +126,7 @@ final class ReplicaHandle: @unchecked Sendable {
     static func leaveBehind(_ handles: [ReplicaHandle]) {
         for handle in handles { handle.replica.host.leaveBehind() }
         guard !Callback.isRunning else { return }
-        // A replica that needs no more callback ends in order. Another one has not crashed in the callback that it waits for.
+        // An idle replica ends within this time. A busy one waits at the gate for ever, and its next start must not report a crash.
         let deadline = ContinuousClock.now + .milliseconds(500)
         while .now < deadline, handles.contains(where: \.replica.host.isLeftBehind) { usleep(1_000) }
         for handle in handles {

@@ -98,7 +98,7 @@ final class MovedRequests {
             // A notice does not say which of its ranges has the key.
             guard let range = request.range else { throw .removed(shard: named) }
             if places[range]?.shard == named { learn(ends.map) }
-            // It takes the same way as the requests before it, which the shard itself has sent on. A shortcut could pass them.
+            // The request takes the same hops as the earlier ones that the shard has sent on. A shortcut could pass them.
             shard = ends.map.heir(of: named, range: range) ?? places[range]?.shard ?? ends.map.shard(ofRange: range)
         }
         guard let place = ends.map.shards.firstIndex(where: { $0.id == shard }) else {
