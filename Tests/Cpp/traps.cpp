@@ -1,7 +1,7 @@
 // What a program may get wrong with trireme.hpp. It is built without exceptions.
 //   traps DIRECTORY PORT [MODE]
 // free: `apply` frees its replica, which has to abort. exit: the process exits under load. global: the same with a global replica and agent.
-// quit: `apply` of a global replica exits with 3.
+// quit: `apply` of a global replica exits with 3. slow: it outlasts exit's first wait.
 #include <atomic>
 #include <thread>
 #include <trireme.hpp>
@@ -43,7 +43,7 @@ struct machine {
         static table made_late;
         if (text_of(data) == "quit") std::exit(3);
         CHECK(!is_destroyed && command.user().empty());
-        executed++;
+        if (++executed == 10 && text_of(data) == "slow") std::this_thread::sleep_for(1200ms);
         trireme::replica *own = running;
         if (text_of(data) == "free") delete own;
         if (text_of(data) != "wait") return;
@@ -62,14 +62,14 @@ void arrays_end_within_their_bounds() {
     CHECK(text_of(bytes_of(fields.full)) == "ab" && trireme::field_of(fields.with_zero).size() == 3 && bytes_of("text").size() == 4);
 }
 
-[[noreturn]] void exit_with_globals(const trireme::options &options, bool quits) {
+[[noreturn]] void exit_with_globals(const trireme::options &options, const std::string &command) {
     global.emplace(options, trireme::make<machine>);
-    destruction.is_expected = !quits;
-    global_agent.emplace(global->start_agent({}, [quits](trireme::turn &turn) {
+    destruction.is_expected = command != "quit";
+    global_agent.emplace(global->start_agent({}, [command](trireme::turn &turn) {
         CHECK(!is_destroyed);
         turn.collect([](auto &&...) {});
         turn.wants_room = true;
-        if (turn.has_room) static_cast<void>(turn.submit(bytes_of(quits ? "quit" : "x"), 0));
+        if (turn.has_room) static_cast<void>(turn.submit(bytes_of(command), 0));
     }));
     while (executed < 10) std::this_thread::sleep_for(1ms);
     std::exit(0);
@@ -92,7 +92,7 @@ int main(int argc, char **argv) {
         .cluster_json = R"({"clusterID": "0123456789abcdef0123456789abcdef", "interface": "lo", "allowSingleCopy": true, "refuseAfterMilliseconds": 60000,
             "log": {"segmentMebibytes": 1, "segments": 8}, "members": [{"id": 0, "address": "127.0.0.1"}], "group": {"port": )" + std::string(argv[2]) + "}}",
         .directory = argv[1] + mode, .format = true};
-    if (mode == "global" || mode == "quit") exit_with_globals(options, mode == "quit");
+    if (mode == "global" || mode == "quit" || mode == "slow") exit_with_globals(options, mode);
     running = new trireme::replica(options, trireme::make<machine>);
     if (mode == "exit") exit_under_load();
     CHECK(text_of(running.load()->attach().execute(bytes_of(mode == "free" ? mode : "wait"))) == "refused");

@@ -117,6 +117,7 @@ traps() {
     timeout 180 ./traps traps.data $((GROUP + 100)) exit 2>traps.log || die "languages: a state machine ran while exit destroyed its globals"
     timeout 180 ./traps traps.data $((GROUP + 100)) global 2>traps.log || die "languages: a global replica ran a callback after exit had destroyed a static"
     [ ! -s traps.dataglobal/executing ] || die "languages: the next start would report that exit as a crash"
+    timeout 180 ./traps traps.data $((GROUP + 100)) slow 2>traps.log || die "languages: a long callback has ended exit's hold"
     timeout 180 ./traps traps.data $((GROUP + 100)) quit 2>traps.log || status=$?
     [ $status = 3 ] || die "languages: exit(3) in a global replica's apply gave $status"
     { (ulimit -c 0 && timeout 180 ./traps traps.data $((GROUP + 100)) free 2>traps.log) || status=$?; } 2>/dev/null

@@ -28,11 +28,11 @@ static _Thread_local struct {
 static void move_gate(int from, int to) { atomic_compare_exchange_strong(&gate, &from, to); }
 
 // Returns whether the callbacks of the other threads have returned. All calls of one exit share the time.
-static bool await_others(void) {
+static bool await_others(int milliseconds) {
     for (;; here.exit_waited++) {
         int others = here.depth > 0 ? -1 : 0;
         for (int i = 0; i < COUNTERS; i++) others += running[i].count;
-        if (others == 0 || here.exit_waited == EXIT_WAIT_MILLISECONDS) return others == 0;
+        if (others == 0 || here.exit_waited >= milliseconds) return others == 0;
         usleep(1000);
     }
 }
@@ -42,7 +42,7 @@ static void hold_back(void) {
     if (watched_process != getpid()) return;
     here.is_exiting = true;
     move_gate(OPEN, HELD);
-    await_others();
+    await_others(EXIT_WAIT_MILLISECONDS);
 }
 
 // A thread's destructors run before all exit handlers, also those of statics that a callback makes later.
@@ -53,8 +53,8 @@ static void hold_back_early(void *is_main_thread) {
 
 // An exit handler may be waiting for a thread that waits for a reply, so a hold ends by itself.
 static void await_resume(void) {
-    for (int waited = 0; gate != OPEN; waited++) {
-        if (waited == HOLD_MILLISECONDS) move_gate(HELD, OPEN);
+    for (unsigned waited = 1; gate != OPEN; waited++) {
+        if (waited % HOLD_MILLISECONDS == 0) move_gate(HELD, OPEN);
         usleep(1000);
     }
 }
@@ -93,7 +93,7 @@ void trm_callback_resume(void) {
     if (here.is_exiting) move_gate(HELD, OPEN);
 }
 
-bool trm_callback_is_held_here(void) { return here.is_exiting && await_others() && gate != OPEN; }
+bool trm_callback_is_held_here(void) { return here.is_exiting && await_others(HOLD_MILLISECONDS) && gate != OPEN; }
 
 void trm_callback_note_end(void) { replicas--; }
 
@@ -101,7 +101,7 @@ bool trm_callback_try_shut(void) {
     // The callback that has called exit() never returns, so its replica cannot end.
     if (here.is_exiting && here.depth > 0) {
         gate = SHUT;
-        await_others();
+        await_others(EXIT_WAIT_MILLISECONDS);
     }
     if (replicas == 1 && trm_callback_is_held_here()) move_gate(HELD, SHUT);
     return gate == SHUT;

@@ -37,6 +37,8 @@ public func startAgent(
         let (handle, mute, port) = (ClientHandle(end), AgentHandle.Mute(), end.port)
         let agent = try Agent(at: replica.host, port: port, watching: options.flags == 0 ? nil : options.descriptor) {
             turn in
+            // During `exit`, waiting at the gate would keep the replica from its end.
+            if turn.isLast, mute.isOn.load(ordering: .sequentiallyConsistent) || trm_callback_is_shut() { return }
             var shown = trireme_turn(turn, isRefusing: port.refusal != nil)
             Callback.run {
                 guard !mute.isOn.load(ordering: .sequentiallyConsistent) else { return }

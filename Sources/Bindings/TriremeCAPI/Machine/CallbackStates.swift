@@ -1,4 +1,5 @@
 // The states that a trireme_machine has created, one for each partition.
+import CCallbackGate
 import CTriremeAPI
 import Trireme
 import TriremeExecution
@@ -36,7 +37,7 @@ final class CallbackStates {
     }
     /// Other threads may still refer to the states, but reach no callback. If a callback has called `exit`, its state may be half changed.
     func destroyAtExit() {
-        guard !Callback.isRunning else { return }
+        guard !Callback.isRunning, trm_callback_is_held_here() else { return }
         for machine in partitions { callbacks.destroy?(machine.state) }
     }
 
