@@ -6,16 +6,6 @@ import TriremeTyped
 
 private let cluster = ClusterID(high: 1, low: 2)
 
-private struct Dice: RandomNumberGenerator {
-    var state: UInt64
-    mutating func next() -> UInt64 {
-        state &+= 0x9E37_79B9_7F4A_7C15
-        let mixed = (state ^ state >> 30) &* 0xBF58_476D_1CE4_E5B9
-        return (mixed ^ mixed >> 27) &* 0x94D0_49BB_1331_11EB
-    }
-    mutating func below(_ bound: Int) -> Int { Int.random(in: 0..<bound, using: &self) }
-}
-
 /// A command begins with its tag, and its reply is the command itself.
 private struct ModelCluster {
     var sessions: [UInt64: (oldest: UInt64, replies: [UInt64: [UInt8]])] = [:]
@@ -328,6 +318,7 @@ private final class World {
             world.conversation.disconnect(at: world.now)
             write()
         }
+        #expect([70, 71, 72, 73].filter { range in world.conversation.hasRequest { $0 == range } } == [71, 72])
         if ending != "broken" { world.conversation.noteUntaken() }
         world.conversation.disconnect(at: world.now)
         world.conversation.giveUpAll(.removed(shard: 1))

@@ -53,6 +53,8 @@ public final class RemoteClient: @unchecked Sendable {
     var toldSchema: ServiceSchema.Stored? { connector.toldSchema }
     /// The outstanding tags that later requests must not pass.
     package var outstandingInOrder: Int { conversation.outstanding - conversation.lockWaiterCount }
+    /// Whether an unanswered request has its key in such a range.
+    package func hasRequest(inRange isMeant: (Int) -> Bool) -> Bool { conversation.hasRequest(inRange: isMeant) }
     package var isOfRemovedShard: Bool { connector.refusal?.isShardRemoval == true }
     private var hasArrived: Bool { connector.replica != nil || connector.map != nil }
     /// All addresses that the client would try: those of its settings, and those of the members.

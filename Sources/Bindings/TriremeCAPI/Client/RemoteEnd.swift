@@ -108,6 +108,7 @@ final class RemoteEnd: ShardEnd {
             taken += 1
         }
     }
+    func hasRequest(inRange isMeant: (Int) -> Bool) -> Bool { client.hasRequest(inRange: isMeant) }
     func giveUpIfDown() { client.giveUpIfDown() }
     func resubmit(_ request: MovedRequest) throws(TriremeError) { try client.resubmit(request) }
     func subscribe(_ subscription: Subscription) throws(TriremeError) {

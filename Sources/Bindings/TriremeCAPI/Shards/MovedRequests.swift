@@ -5,8 +5,9 @@ import TriremeClient
 
 /// A shard that has lost ranges takes no new requests until it has answered the earlier ones, so those of one key keep their order.
 final class MovedRequests {
-    /// Each with the shard that has its key, or once had it.
-    private var waiting: Fifo<(request: MovedRequest, shard: Int)> = Fifo()
+    private typealias Queue = MovedQueue<MovedRequest>
+
+    private var waiting: Queue = Queue()
     private var fetchedAt: ContinuousClock.Instant = .now
     private var draining: Set<Int> = []
     private var places: RangePlaces = RangePlaces()
@@ -37,7 +38,7 @@ final class MovedRequests {
     func noteRemoval(of shard: Int, _ ends: ShardEnds) { if !ends.map.wasRemoved(shard) { lostShard = shard } }
 
     func add(_ request: MovedRequest, from shard: Int) {
-        waiting.append((request, request.run?.shard ?? shard))
+        waiting.append(request, request.run.map { .to($0.shard) } ?? .backFrom(shard))
         draining.insert(shard)
         if let run = request.run { places.merge([run]) }
     }
@@ -57,51 +58,75 @@ final class MovedRequests {
             guard (try? fetchMap(for: ends)) != false else { return false }
             lostShard = nil
         }
-        while !waiting.isEmpty, completions.room > 0 {
-            let (request, shard) = waiting[0]
+        while let (request, way) = waiting.first, completions.room > 0 {
             do throws(TriremeError) {
-                guard let place = try place(of: request, after: shard, in: ends) else { return false }
-                try (ends.end(at: place, for: .requests) as? RemoteEnd)?.resubmit(request)
+                switch try step(of: request, way, in: ends) {
+                case .wait: return false
+                case .passed: continue
+                case .send(let shard):
+                    try (ends.end(at: place(of: shard, in: ends.map), for: .requests) as? RemoteEnd)?.resubmit(request)
+                }
             } catch {
                 guard error.code != .overloaded else { return false }
                 completions.append(.refused(error), tag: request.tag, position: nil, copies: false)
             }
             waiting.popFirst()
         }
-        var isDrained = true
-        for (place, shard) in ends.map.shards.enumerated() where draining.contains(shard.id) {
-            guard let end = ends.made(at: place, for: .requests) as? RemoteEnd, end.outstandingInOrder > 0 else {
-                continue
-            }
-            end.giveUpIfDown()
-            isDrained = false
-        }
-        guard waiting.isEmpty, isDrained else { return false }
+        var isDrained: Bool { draining.count { Self.awaitsAnswers(of: $0, in: ends) } == 0 }
+        guard isDrained, waiting.count == 0 else { return false }
         learn(ends.map)
-        ends.adopt(ends.map.applying(places))
+        let next = ends.map.applying(places)
+        drainShards(passedBy: next, in: ends)
+        guard isDrained else { return false }
+        ends.adopt(next)
         (draining, adopted, awaitsRemovalUntil) = ([], places, nil)
         return true
     }
 
-    /// `nil` while the map is asked for.
-    private func place(of request: MovedRequest, after named: Int, in ends: ShardEnds) throws(TriremeError) -> Int? {
-        if ends.map[named] == nil, !ends.map.wasRemoved(named), try !fetchMap(for: ends) { return nil }
+    /// A new route is a shortcut. A request that takes it would pass an earlier one of its key that waits at another shard.
+    private func drainShards(passedBy routes: ShardMap, in ends: ShardEnds) {
+        for (place, shard) in ends.map.shards.enumerated() {
+            let end = ends.made(at: place, for: .requests) as? RemoteEnd
+            if end?.hasRequest(inRange: { routes.shard(ofRange: $0) != shard.id }) == true { draining.insert(shard.id) }
+        }
+    }
+
+    /// A client that fails fast gives its requests up if the shard is down.
+    private static func awaitsAnswers(of shard: Int, in ends: ShardEnds) -> Bool {
+        guard let place = ends.map.shards.firstIndex(where: { $0.id == shard }),
+            let end = ends.made(at: place, for: .requests) as? RemoteEnd, end.outstandingInOrder > 0
+        else { return false }
+        end.giveUpIfDown()
+        return true
+    }
+
+    /// The first request also waits while the map is asked for.
+    private func step(of request: MovedRequest, _ way: Queue.Way, in ends: ShardEnds) throws(TriremeError)
+        -> Queue.Step
+    {
+        let named = way.shard
+        if ends.map[named] == nil, !ends.map.wasRemoved(named), try !fetchMap(for: ends) { return .wait }
         // The shard's own hosts may know of its removal before the one that is asked.
-        while request.run == nil, !ends.map.wasRemoved(named) {
-            guard try fetchMap(for: ends) else { return nil }
+        while case .backFrom = way, !ends.map.wasRemoved(named) {
+            guard try fetchMap(for: ends) else { return .wait }
             let until = awaitsRemovalUntil ?? .now + .seconds(2)
             awaitsRemovalUntil = until
             guard ends.map.wasRemoved(named) || .now < until else { throw .removed(shard: named) }
         }
-        var shard = named
-        if ends.map.wasRemoved(named) {
-            // A notice does not say which of its ranges has the key.
-            guard let range = request.range else { throw .removed(shard: named) }
-            if places[range]?.shard == named { learn(ends.map) }
-            // The request takes the same hops as the earlier ones that the shard has sent on. A shortcut could pass them.
-            shard = ends.map.heir(of: named, range: range) ?? places[range]?.shard ?? ends.map.shard(ofRange: range)
-        }
-        guard let place = ends.map.shards.firstIndex(where: { $0.id == shard }) else {
+        let map = ends.map
+        guard map.wasRemoved(named) else { return .send(to: named) }
+        // A notice does not say which of its ranges has the key.
+        guard let range = request.range else { throw .removed(shard: named) }
+        if let last = places[range], map.wasRemoved(last.shard) { learn(map) }
+        let owner = places[range]?.shard ?? map.shard(ofRange: range)
+        guard map.heir(of: named, range: range) != nil || !map.wasRemoved(owner) else { throw .removed(shard: named) }
+        return waiting.step(
+            heir: { map.wasRemoved($0) ? map.heir(of: $0, range: range) ?? owner : nil },
+            hasRequests: { Self.awaitsAnswers(of: $0, in: ends) })
+    }
+
+    private func place(of shard: Int, in map: ShardMap) throws(TriremeError) -> Int {
+        guard let place = map.shards.firstIndex(where: { $0.id == shard }) else {
             throw TriremeError(
                 .invalidConfiguration,
                 "keys have moved to shard \(shard), which the host that was asked does not know yet: send the request again"
@@ -127,8 +152,10 @@ final class MovedRequests {
         if !isSecond, .now > since + .seconds(1) { return try fetchMap(for: ends, again: true) }
         // Requests may still wait there, and routes may still lead there.
         draining.formUnion(map.removed.map(\.id).filter { !ends.map.wasRemoved($0) })
+        let removals = ends.map.removed.count
         ends.extend(to: map)
         ends.adopt(ends.map.applying(adopted))
+        if ends.map.removed.count != removals { drainShards(passedBy: ends.map, in: ends) }
         learn(map)
         return true
     }
@@ -136,10 +163,10 @@ final class MovedRequests {
     /// Gives back the tags of a client that closes.
     func close() -> [KeptCompletion] {
         var remains: [KeptCompletion] = []
-        while let (request, shard) = waiting.popFirst() {
+        while let (request, way) = waiting.popFirst() {
             remains.append(
                 KeptCompletion(
-                    .refused(request.run.map { TriremeError(.notice(.moved($0))) } ?? .removed(shard: shard)),
+                    .refused(request.run.map { TriremeError(.notice(.moved($0))) } ?? .removed(shard: way.shard)),
                     tag: request.tag))
         }
         return remains
@@ -147,13 +174,12 @@ final class MovedRequests {
 }
 
 extension ShardMap {
-    /// The first remaining shard on the way that a range has taken from a removed one.
+    /// The shard that has got a range from a removed one; `nil` unless the range's way from there ends at a remaining shard.
     fileprivate func heir(of shard: Int, range: Int) -> Int? {
-        var holder: Int? = shard
-        for _ in 0...removed.count {
-            guard let gone = removed.first(where: { $0.id == holder }) else { return holder }
-            holder = gone.runs.first { $0.ranges.contains(range) }?.shard
+        func next(after holder: Int) -> Int? {
+            removed.first { $0.id == holder }?.runs.first { $0.ranges.contains(range) }?.shard
         }
-        return nil
+        let endsWell = sequence(first: shard, next: next).prefix(removed.count + 1).contains { !wasRemoved($0) }
+        return endsWell ? next(after: shard) : nil
     }
 }

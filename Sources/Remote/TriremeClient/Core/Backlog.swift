@@ -164,6 +164,7 @@ final class Backlog {
     }
 
     var oldestRange: Int? { ranges.range(of: oldest) }
+    func hasRequest(inRange isMeant: (Int) -> Bool) -> Bool { ranges.contains(from: oldest, where: isMeant) }
 
     /// Removes the oldest request, which is in flight, and returns its tag. Call ``release()`` after a row of these.
     @inline(__always) func removeOldest() -> UInt64 {

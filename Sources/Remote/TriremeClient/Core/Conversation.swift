@@ -58,6 +58,9 @@ package final class Conversation {
     package var outstanding: Int { unanswered + settled.count + shed.count + subscriptions.count + holds.count }
     /// Outstanding requests that have met a lock, in flight or between two attempts.
     package var lockWaiterCount: Int { backlogs.reduce(lockWaiters.count) { $0 + $1.repeatedCount } }
+    package func hasRequest(inRange isMeant: (Int) -> Bool) -> Bool {
+        backlogs.contains { $0.hasRequest(inRange: isMeant) }
+    }
     var sessionNumber: UInt64? { session.number }
     var isSessionOver: Bool { session.isOver }
     var isClosed: Bool { session.isClosing }

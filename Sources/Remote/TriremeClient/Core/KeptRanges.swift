@@ -13,6 +13,10 @@ struct KeptRanges {
         while !entries.isEmpty, entries[0].number < number { entries.popFirst() }
     }
 
+    func contains(from first: UInt64, where isMeant: (Int) -> Bool) -> Bool {
+        (0..<entries.count).contains { entries[$0].number >= first && isMeant(entries[$0].range) }
+    }
+
     /// Forgets the earlier requests.
     mutating func range(of number: UInt64) -> Int? {
         forget(below: number)
