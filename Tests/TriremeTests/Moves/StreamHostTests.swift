@@ -1,6 +1,41 @@
 // Streams between the shards of real hosts, and what a mover and a host work out by themselves.
+import Synchronization
 import Testing
 import TriremeShards
+
+/// Holds some fragments back, so that the next piece overtakes them. From then on it loses a few replies.
+private final class ShakyLink: ShardLink {
+    let overtaken: Atomic<Int> = Atomic(0)
+    private let fragments: Atomic<Int> = Atomic(0)
+    private let lost: Atomic<Int> = Atomic(0)
+    private let link: any ShardLink
+    var isConnected: Bool { link.isConnected }
+
+    init(_ link: any ShardLink) { self.link = link }
+
+    func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) async throws(TriremeError) -> Reply {
+        guard case .stream(.fragment) = command.withUnsafeBytes(TransactionCoding.step) else {
+            return try await link.submit(command, deadline: deadline, timeout: timeout)
+        }
+        let number = fragments.add(1, ordering: .relaxed).newValue
+        if number % 2 == 0 { try? await Task.sleep(for: .milliseconds(150)) }
+        let answer = try await link.submit(command, deadline: deadline, timeout: timeout)
+        if (try? TransactionCoding.standings.decode(answer.reply)) == .refused(.abandoned) {
+            overtaken.add(1, ordering: .relaxed)
+        } else if number % 3 == 0, overtaken.load(ordering: .relaxed) > 0, lost.add(1, ordering: .relaxed).oldValue < 4
+        {
+            throw TriremeError(.outcomeUnknown, "lost")
+        }
+        return answer
+    }
+    func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?) async throws(TriremeError) -> Reply {
+        try await link.read(query, strength, timeout: timeout)
+    }
+    func follow(_ kind: FeedKind, from start: FeedStart) throws(TriremeError) -> any ShardSource {
+        try link.follow(kind, from: start)
+    }
+    func close(timeout: Duration) {}
+}
 
 extension ShardHostTests {
     @Suite struct Streams {
@@ -63,6 +98,17 @@ extension ShardHostTests {
                 }
             }
             #expect(told == [true, false, true])
+        }
+
+        @Test func aPieceThatOvertakesTheLastOneIsSentAgain() async throws {
+            let cluster = try Hosts(2, shards: [[0], [1]])
+            let hosts = try await start(cluster, orders: 40_000)
+            let links = try (0..<2).map { ShakyLink(try hosts[0].raw.router.link(to: $0)) }
+            let router = ShardRouter(ShardAtlas(try cluster.configuration.shardMap)) { links[$0.id] }
+            _ = try await Mover(Coordinator(router, .init()), to: 1).move(KeyRanges([range]), progress: nil)
+            let overtaken = links[1].overtaken.load(ordering: .relaxed)
+            #expect(overtaken > 0)
+            #expect(try await hosts[1].query("bar", timeout: .seconds(60)) == 40_000)
         }
 
         @Test func theHostsCleanUpAfterADeadMover() async throws {

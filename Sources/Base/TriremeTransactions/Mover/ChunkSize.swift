@@ -30,11 +30,15 @@ struct ChunkSize {
         case .refused: return false
         case .moved(let bytes, _):
             count = max(1, min(most, isStreamed ? 2 * count : min(4 * tried, tried * Self.usualBytes / max(1, bytes))))
-            if canBeLean, mayGrow, tried >= most, bytes > Self.longWalkBytes, isIdle() {
-                count = RangeMove.leanRangesMaximum
-            }
+            if wouldGrow(at: bytes, ofRanges: tried), isIdle() { grow() }
             return false
         }
         return true
     }
+
+    /// Whether shards without clients should move more ranges together than these.
+    func wouldGrow(at bytes: Int, ofRanges ranges: Int) -> Bool {
+        canBeLean && mayGrow && ranges >= RangeMove.rangesMaximum && bytes > Self.longWalkBytes
+    }
+    mutating func grow() { count = RangeMove.leanRangesMaximum }
 }

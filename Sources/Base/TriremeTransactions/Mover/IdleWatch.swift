@@ -29,6 +29,17 @@ final class IdleWatch: Sendable {
         return isIdle
     }
 
+    /// Takes one interval. Call it before ``areIdle()``.
+    func findOut() async -> Bool {
+        await ask()
+        try? await Task.sleep(for: Self.interval)
+        await ask()
+        return state.withLock { state in
+            state.askedAt = .now
+            return state.isIdle
+        }
+    }
+
     private func ask() async {
         var counts: [Int] = []
         for shard in shards {

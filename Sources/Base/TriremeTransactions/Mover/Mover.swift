@@ -92,6 +92,11 @@ package struct Mover: Sendable {
                     if !isStreamed { try await survey(KeyRanges(own), at: owner) }
                     (source, movedAt, size) = (owner, .now, ChunkSize(isStreamed: isStreamed, canBeLean: canBeLean))
                     watch = IdleWatch([owner, target], rounds)
+                    if canBeLean, own.count > size.count {
+                        let first = KeyRanges(own.prefix(size.count))
+                        let bytes = await self.bytes(of: first, at: owner)
+                        if size.wouldGrow(at: bytes, ofRanges: first.count), await watch.findOut() { size.grow() }
+                    }
                     continue
                 }
                 let chunk = KeyRanges(
@@ -174,13 +179,17 @@ package struct Mover: Sendable {
         guard let free = try await rounds.sizes(of: target)?.roomBytes else { return }
         var needed = 0
         for source in Set(ranges.all.map(rounds.router.atlas.owner)).subtracting([target]) {
-            for size in (try? await rounds.sizes(of: source))?.ranges ?? [] where ranges.contains(range: size.range) {
-                needed += size.bytes
-            }
+            needed += await bytes(of: ranges, at: source)
         }
         guard needed > free else { return }
         throw TransactionRefusal.noRoom(neededBytes: needed, freeBytes: free).explanation(of: "the move", at: target)
             .error
+    }
+
+    /// 0 from a shard that cannot tell.
+    private func bytes(of ranges: KeyRanges, at shard: Int) async -> Int {
+        let sizes = (try? await rounds.sizes(of: shard))?.ranges ?? []
+        return sizes.reduce(0) { $0 + (ranges.contains(range: $1.range) ? $1.bytes : 0) }
     }
 
     /// Two cluster files may each have added a shard with this number. Only the first to tell the first shard its name gets ranges ◆.

@@ -27,7 +27,10 @@ struct StreamCopy {
     private var pace: StreamPace = StreamPace()
     /// At full speed, the source makes the next piece while the target takes the last one.
     private var readsAhead: Bool = false
-    private var readAhead: StreamPiece?
+    /// Without clients, the next piece also leaves at once. The target refuses it if it overtakes the last one, and then gets it again.
+    private var sendsAhead: Bool = false
+    /// It is never dropped, since the target may have parts of it ◆.
+    private var readAhead: (piece: StreamPiece, isTaken: Task<Bool, Never>?)?
 
     init(_ stream: RangeStream, through rounds: TransactionRounds, _ terms: Terms) {
         (self.stream, self.rounds, self.terms) = (stream, rounds, terms)
@@ -77,6 +80,7 @@ struct StreamCopy {
 
     private mutating func pause(afterBytes count: Int, took time: Duration) -> Duration {
         let isIdle = terms.shards.areIdle()
+        sendsAhead = isIdle
         if let rate = terms.pace.bytesPerSecond, backlog == 0 {
             return pace.note(bytes: count, took: time, bytesPerSecond: rate)
         }
@@ -87,31 +91,60 @@ struct StreamCopy {
 
     private mutating func copyPiece(bytes wanted: Int) async throws(TriremeError) -> Transfer.Result? {
         let (source, target, isRepeated) = (stream.request.source, stream.request.target, unconfirmed != nil)
-        let piece: StreamPiece
+        let (piece, isTaken): (StreamPiece, Task<Bool, Never>?)
         if let unconfirmed {
-            piece = unconfirmed
+            (piece, isTaken) = (unconfirmed, nil)
         } else if let ready = readAhead.take() {
-            piece = ready
+            (piece, isTaken) = ready
         } else {
-            piece = try await Self.read(stream, from: cursor, bytes: wanted, rounds)
+            (piece, isTaken) = (try await Self.read(stream, from: cursor, bytes: wanted, rounds), nil)
         }
         switch piece {
         case .refused(let refusal): return .refused(refusal, shard: source)
         case .piece(let contents, let next, let unread):
             unconfirmed = piece
+            let (stream, rounds, number, following) = (stream, rounds, pieces, pieces + (contents.isEmpty ? 0 : 1))
+            async let outcome = Self.send(contents, as: number, of: stream, unless: isTaken, rounds)
             // ◆ The freeze follows a piece that has seen all, and no piece from before it may count as its last read.
-            let (stream, rounds, asksForNext) = (stream, rounds, readsAhead && !next.hasSeenAll)
-            async let following = asksForNext ? try? Self.read(stream, from: next, bytes: wanted, rounds) : nil
-            let fragments = StreamFragment.all(of: contents, piece: pieces, in: stream)
-            if let refusal = try await rounds.sendAll(fragments.map { .stream(.fragment($0)) }, to: target) {
-                return .refused(refusal, shard: target)
-            }
-            (pieces, bytes) = (pieces + (contents.isEmpty ? 0 : 1), bytes + contents.count)
+            if readsAhead, readAhead == nil, !next.hasSeenAll { await prepare(following, from: next, bytes: wanted) }
+            if let refusal = try await outcome.get() { return .refused(refusal, shard: target) }
+            (pieces, bytes) = (following, bytes + contents.count)
             // A piece that was read long ago says nothing of the present.
-            (cursor, backlog, unconfirmed) = (next, isRepeated ? max(1, unread) : unread, nil)
+            let isOld = isRepeated || isTaken != nil && next.hasSeenAll
+            (cursor, backlog, unconfirmed) = (next, isOld ? max(1, unread) : unread, nil)
             terms.tell(bytes, nil)
-            readAhead = await following
             return nil
+        }
+    }
+
+    private mutating func prepare(_ number: Int, from start: StreamCursor, bytes wanted: Int) async {
+        guard let piece = try? await Self.read(stream, from: start, bytes: wanted, rounds) else { return }
+        readAhead = (piece, nil)
+        guard sendsAhead, case .piece(let contents, _, _) = piece else { return }
+        readAhead?.isTaken = Task { [stream, rounds] in
+            if case .success(nil) = await Self.send(contents, as: number, of: stream, unless: nil, rounds) {
+                true
+            } else {
+                false
+            }
+        }
+    }
+
+    /// Returns a refusal, if there is one.
+    private static func send(
+        _ contents: [UInt8], as number: Int, of stream: RangeStream, unless isTaken: Task<Bool, Never>?,
+        _ rounds: TransactionRounds
+    ) async -> Result<TransactionRefusal?, TriremeError> {
+        if let isTaken,
+            await withTaskCancellationHandler(operation: { await isTaken.value }, onCancel: { isTaken.cancel() })
+        {
+            return .success(nil)
+        }
+        let steps = StreamFragment.all(of: contents, piece: number, in: stream).map {
+            TransactionStep.stream(.fragment($0))
+        }
+        do { return .success(try await rounds.sendAll(steps, to: stream.request.target)) } catch {
+            return .failure(error)
         }
     }
 

@@ -100,8 +100,9 @@ struct KeyValueInflow {
             return ranges.spans.allSatisfy { $0.allSatisfy(hasKeys) } ? ranges : KeyRanges(ranges.all.filter(hasKeys))
         }
         guard !left.isEmpty else { return (KeyRanges([]), 0) }
+        var ahead = store.pointee.table.visitSlice(at: next) { trm_prefetch_write($0.base) }
         repeat {
-            _ = store.pointee.table.visitSlice(at: next) { trm_prefetch_write($0.base) }
+            ahead = store.pointee.table.visitSlice(at: ahead) { trm_prefetch_write($0.base) }
             next = store.pointee.table.visitSlice(at: next) { record in
                 looks += 1
                 guard ranges.contains(range: KeyRange.of(record.key)) else { return }
