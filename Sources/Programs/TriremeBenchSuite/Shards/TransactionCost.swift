@@ -12,7 +12,7 @@ package struct TransactionCost: Sendable {
             return total
         }
     }
-    private struct Counter: TransactionalService {
+    private struct Counter: MovableService {
         var total: Int = 0
         static func key(of key: Int) -> ShardKey { ShardKey(key) }
         mutating func execute(_ key: Int, in context: inout Context) -> Int {
@@ -21,7 +21,11 @@ package struct TransactionCost: Sendable {
         }
         func prepare(_ key: Int, in context: borrowing Context) -> Vote { .yes(key) }
         mutating func commit(_ key: Int, replies: [Int], in context: inout Context) { total &+= key }
+        func contents(of ranges: KeyRanges, in context: borrowing Context) -> Int { 0 }
+        mutating func remove(_ ranges: KeyRanges) {}
+        mutating func insert(_ contents: Int) {}
     }
+    private enum Obstacle { case none, lock, movedRange }
 
     private let bench: ShardsBench
     private let say: @Sendable (String) -> Void
@@ -34,7 +38,7 @@ package struct TransactionCost: Sendable {
         let costs = try (0..<bench.rounds).map { _ in
             (
                 plain: try nanoseconds(Plain()), free: try nanoseconds(Counter()),
-                busy: try nanoseconds(Counter(), holdsLock: true)
+                busy: try nanoseconds(Counter(), beside: .lock), moved: try nanoseconds(Counter(), beside: .movedRange)
             )
         }
         return try await bench.withHosts(of: Counter()) { hosts in
@@ -53,6 +57,7 @@ package struct TransactionCost: Sendable {
                 ShardFigure("executing a command without transactions, ns", costs.map(\.plain)),
                 ShardFigure("the same with them, no key locked, ns", costs.map(\.free)),
                 ShardFigure("the same while another key is locked, ns", costs.map(\.busy), .atMost(30)),
+                ShardFigure("the same once another range has moved away, ns", costs.map(\.moved), .atMost(30)),
             ]
         }
     }
@@ -87,16 +92,25 @@ package struct TransactionCost: Sendable {
     }
 
     /// For one command in the state machine alone.
-    private func nanoseconds<Service: ShardedService>(_ service: Service, holdsLock: Bool = false) throws -> Double
+    private func nanoseconds<Service: ShardedService>(_ service: Service, beside obstacle: Obstacle = .none) throws
+        -> Double
     where Service.Command == Int {
         var machine = try ServiceMachine(service)
         let wire = try Wire<Int>()
-        if holdsLock {
-            let step = CommandBatch([
-                TransactionCoding.Encoder().encode(try Self.prepare(Self.header(at: 0), key: -1, at: 0))
-            ])
-            var replies = ReplyWriter(for: step)
-            machine.apply(step, replies: &replies)
+        @discardableResult func apply(_ step: TransactionStep) throws -> TransactionStanding {
+            let batch = CommandBatch([TransactionCoding.Encoder().encode(step)])
+            var replies = ReplyWriter(for: batch)
+            machine.apply(batch, replies: &replies)
+            return try TransactionCoding.standings.decode(replies.all[0])
+        }
+        let header = Self.header(at: 0)
+        if obstacle == .lock { try apply(Self.prepare(header, key: -1, at: 0)) }
+        if obstacle == .movedRange {
+            let request = RangeMove.Request(id: .init(1), source: 0, target: 1, ranges: KeyRanges([ShardKey(-1).range]))
+            guard case .frozen(let move) = try apply(.move(.freeze(request))),
+                case .prepared = try apply(.handOver(header, member: 0, move))
+            else { throw CLIError("the shard has not given its range away") }
+            try apply(.commit(header.id, replies: [0, 0].map(Wire<UInt64>().encode)))
         }
         let batch = CommandBatch((0..<1_000).map(wire.encode), isOwn: false, isPacked: true)
         var replies = ReplyWriter(for: batch)
