@@ -1,4 +1,5 @@
 // Clients notice no planned change, and each change ends.
+import Synchronization
 import Testing
 import TriremePlacement
 import TriremeShards
@@ -131,6 +132,19 @@ extension ShardHostTests {
             file.removedShards = [RemovedShard(lost: file.shards.removeLast(), of: file.clusterID, runs: [])]
             atlas.extend(to: try file.shardMap)
             #expect(!atlas.learn(told) && atlas.owner(ofRange: 7) == 0)
+            #expect(file.removedShards[0].wasGivenUp)
+            let end = FeedPosition(cluster: file.clusterID, slot: 9, index: 0, number: 0).description
+            #expect(!RemovedShard(id: 1, ranges: KeyRanges([7]), runs: [], lastEvent: end, lastCommand: end).wasGivenUp)
+        }
+
+        @Test func aRouterAsksAgainUntilTheHostKnowsOfARemoval() async throws {
+            var file = try Hosts(1, shards: [[0]]).configuration.addingShard(on: [0])
+            let before = try file.shardMap
+            file.removedShards = [RemovedShard(lost: file.shards.removeLast(), of: file.clusterID, runs: [])]
+            let answers = Mutex([try file.shardMap, before])
+            let atlas = ShardAtlas(before) { known in answers.withLock { $0.popLast() ?? known } }
+            await atlas.awaitRemoval(of: 1)
+            #expect(atlas.wasRemoved(1))
         }
 
         @Test func aShardKeepsItsCPUsUntilItsHostStops() async throws {

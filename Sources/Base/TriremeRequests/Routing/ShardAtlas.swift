@@ -91,7 +91,7 @@ package final class ShardAtlas: Sendable {
     package func refresh() async { if let map = try? await fetch?(state.withLock { $0.founding }) { extend(to: map) } }
 
     /// Waits a moment for the news that a shard was removed. The shard's own hosts may have it before the one that is asked.
-    func awaitRemoval(of shard: Int) async {
+    package func awaitRemoval(of shard: Int) async {
         let deadline = ContinuousClock.now + .seconds(2)
         while !wasRemoved(shard), .now < deadline {
             await refresh()

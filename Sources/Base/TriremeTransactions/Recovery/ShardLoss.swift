@@ -124,4 +124,5 @@ extension RemovedShard {
         let end = FeedPosition(cluster: shard.clusterID(in: cluster), slot: .max, index: 0, number: 0).description
         self.init(id: shard.id, ranges: KeyRanges(spans: shard.ranges), runs: runs, lastEvent: end, lastCommand: end)
     }
+    package var wasGivenUp: Bool { lastEvent.flatMap { FeedPosition($0) }?.slot == .max }
 }

@@ -80,8 +80,3 @@ struct LostShards {
         }
     }
 }
-
-extension RemovedShard {
-    /// Only the feeds of a lost shard have no known end.
-    var wasGivenUp: Bool { lastEvent.flatMap { FeedPosition($0) }?.slot == .max }
-}
