@@ -123,7 +123,11 @@ package final class ReplicaHost: Sendable {
         let life = Life { error in
             guard let onFailure else { return }
             relay.post {
-                log.relayed.critical("replica \(replica) has ended: \(wording.of(error))")
+                if options.shard != nil, error.message.hasSuffix(Advice.removed(options.identity.replica)) {
+                    log.relayed.notice("replica \(replica) has ended, since it is no member of its shard any more")
+                } else {
+                    log.relayed.critical("replica \(replica) has ended: \(wording.of(error))")
+                }
                 log.flush()
                 onFailure(error)
             }
