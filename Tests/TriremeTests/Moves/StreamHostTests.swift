@@ -3,13 +3,14 @@ import Synchronization
 import Testing
 import TriremeShards
 
-/// Holds some fragments back, so that the next piece overtakes them. From then on it loses a few replies.
+/// Makes pieces small, and holds each back until the next one has overtaken one. From then on it loses a few replies.
 private final class ShakyLink: ShardLink {
-    let overtaken: Atomic<Int> = Atomic(0)
-    private let fragments: Atomic<Int> = Atomic(0)
-    private let lost: Atomic<Int> = Atomic(0)
+    private let isHolding: Atomic<Bool> = Atomic(false)
+    private let overtaken: Atomic<Bool> = Atomic(false)
+    private let laterFragments: Atomic<Int> = Atomic(0)
     private let link: any ShardLink
     var isConnected: Bool { link.isConnected }
+    var wasOvertaken: Bool { overtaken.load(ordering: .relaxed) }
 
     init(_ link: any ShardLink) { self.link = link }
 
@@ -17,19 +18,24 @@ private final class ShakyLink: ShardLink {
         guard case .stream(.fragment) = command.withUnsafeBytes(TransactionCoding.step) else {
             return try await link.submit(command, deadline: deadline, timeout: timeout)
         }
-        let number = fragments.add(1, ordering: .relaxed).newValue
-        if number % 2 == 0 { try? await Task.sleep(for: .milliseconds(150)) }
+        if !isHolding.exchange(true, ordering: .relaxed) {
+            for _ in 0..<30 where !wasOvertaken { try? await Task.sleep(for: .milliseconds(10)) }
+            isHolding.store(false, ordering: .relaxed)
+        }
         let answer = try await link.submit(command, deadline: deadline, timeout: timeout)
         if (try? TransactionCoding.standings.decode(answer.reply)) == .refused(.abandoned) {
-            overtaken.add(1, ordering: .relaxed)
-        } else if number % 3 == 0, overtaken.load(ordering: .relaxed) > 0, lost.add(1, ordering: .relaxed).oldValue < 4
-        {
+            overtaken.store(true, ordering: .relaxed)
+        } else if wasOvertaken, [0, 3, 4, 8].contains(laterFragments.add(1, ordering: .relaxed).oldValue) {
             throw TriremeError(.outcomeUnknown, "lost")
         }
         return answer
     }
     func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?) async throws(TriremeError) -> Reply {
-        try await link.read(query, strength, timeout: timeout)
+        var query = query
+        if case .nextPiece(let stream, let cursor, _) = query.withUnsafeBytes(TransactionCoding.inquiry) {
+            query = TransactionCoding.Encoder().encode(ShardInquiry.nextPiece(stream, from: cursor, bytes: 2_000))
+        }
+        return try await link.read(query, strength, timeout: timeout)
     }
     func follow(_ kind: FeedKind, from start: FeedStart) throws(TriremeError) -> any ShardSource {
         try link.follow(kind, from: start)
@@ -102,13 +108,12 @@ extension ShardHostTests {
 
         @Test func aPieceThatOvertakesTheLastOneIsSentAgain() async throws {
             let cluster = try Hosts(2, shards: [[0], [1]])
-            let hosts = try await start(cluster, orders: 40_000)
+            let hosts = try await start(cluster, orders: 3_000)
             let links = try (0..<2).map { ShakyLink(try hosts[0].raw.router.link(to: $0)) }
             let router = ShardRouter(ShardAtlas(try cluster.configuration.shardMap)) { links[$0.id] }
             _ = try await Mover(Coordinator(router, .init()), to: 1).move(KeyRanges([range]), progress: nil)
-            let overtaken = links[1].overtaken.load(ordering: .relaxed)
-            #expect(overtaken > 0)
-            #expect(try await hosts[1].query("bar", timeout: .seconds(60)) == 40_000)
+            #expect(links[1].wasOvertaken)
+            #expect(try await hosts[1].query("bar", timeout: .seconds(60)) == 3_000)
         }
 
         @Test func theHostsCleanUpAfterADeadMover() async throws {
