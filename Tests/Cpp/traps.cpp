@@ -65,11 +65,12 @@ void arrays_end_within_their_bounds() {
 [[noreturn]] void exit_with_globals(const trireme::options &options, const std::string &command) {
     global.emplace(options, trireme::make<machine>);
     destruction.is_expected = command != "quit";
-    global_agent.emplace(global->start_agent({}, [command](trireme::turn &turn) {
+    global_agent.emplace(global->start_agent({}, [command, is_waiting = false](trireme::turn &turn) mutable {
         CHECK(!is_destroyed);
-        turn.collect([](auto &&...) {});
-        turn.wants_room = true;
-        if (turn.has_room) static_cast<void>(turn.submit(bytes_of(command), 0));
+        turn.collect([&](auto &&...) { is_waiting = false; });
+        // A slow command needs a batch of its own, since the hold does not stop a callback that has begun.
+        if (turn.has_room && !is_waiting) is_waiting = turn.submit(bytes_of(command), 0) && command == "slow";
+        turn.wants_room = !is_waiting;
     }));
     while (executed < 10) std::this_thread::sleep_for(1ms);
     std::exit(0);
