@@ -152,6 +152,8 @@ extension ShardHostTests {
 
         @Test(.timeLimit(.minutes(2))) func anOutvotedSequencerRemovesNoRightReplica() async throws {
             let cluster = try Hosts(3, shards: [[0, 1, 2]], durability: .disk)
+            // A right sequencer would finish the drain, so a pause must not bring one.
+            cluster.configuration.timeouts.suspicionMinMilliseconds = 2_000
             let hosts = try await cluster.found(FirstComer())
             try await hosts[0].submit(2, timeout: long)
             let replicas = hosts.compactMap { $0.raw.replicas[0] }
