@@ -31,7 +31,6 @@ final class MovedRequests {
     /// Until all shards are drained, a route may still lead to one that was removed.
     func holdsBack(_ shard: Int, in map: ShardMap) -> Bool {
         draining.contains(shard) || shard == lostShard || map.wasRemoved(shard)
-            || draining.contains(where: map.wasRemoved)
     }
 
     func learn(_ map: ShardMap) { places.pass(removedIn: map) }
@@ -152,10 +151,14 @@ final class MovedRequests {
         if !isSecond, .now > since + .seconds(1) { return try fetchMap(for: ends, again: true) }
         // Requests may still wait there, and routes may still lead there.
         draining.formUnion(map.removed.map(\.id).filter { !ends.map.wasRemoved($0) })
-        let removals = ends.map.removed.count
+        let former = ends.map
         ends.extend(to: map)
         ends.adopt(ends.map.applying(adopted))
-        if ends.map.removed.count != removals { drainShards(passedBy: ends.map, in: ends) }
+        // New requests must not take a changed route before the earlier ones have arrived.
+        let routes = ends.map
+        for range in 0..<KeyRange.count where routes.shard(ofRange: range) != former.shard(ofRange: range) {
+            draining.insert(routes.shard(ofRange: range))
+        }
         learn(map)
         return true
     }
