@@ -13,6 +13,11 @@ DECIDED = f"""- run hand 1; - cluster 0 3,5,6 3,5,6 7; - entry 0 cut cut 0:1:1; 
     0.2 append 2 batch 0 1 1; 0.2 append 3 vote 1 {FIRST} 1 cut; 0.2 durable 3; 0.2 report {FIRST} 1 1; 0.1 commit 1 cut votes"""
 READMITTED = """0.4 open 1 2 2; 0.4 start; 0.4 commit 1 cut entries; 0.4 append 1 batch 0 1 1; 0.4 durable 1
     0.4 append 2 promise 1:2:1:0:0; 0.4 durable 2; 0.4 readmitted; 0.4 echo 1 1"""
+# The read begins before the readmission, and is served when its reader knows of a later slot.
+READ_EARLY = READMITTED.replace("0.4 start", "0.4 start; 0.4 read 1 1") + f"""; 0.1 echo 1 1 1:2:1
+    0.1 propose 2 {FIRST} 1 empty; 0.1 append 4 vote 2 {FIRST} 1 empty; 0.1 durable 4
+    0.3 append 1 vote 2 {FIRST} 1 empty; 0.3 durable 1; 0.3 report {FIRST} 2 2; 0.1 commit 2 empty votes
+    0.4 execute 1 0 1 1 1; 0.4 executed 1; 0.4 commit 2 empty entries; 0.4 serve 1"""
 RESTARTED = f"0.4 open 1 2 1; 0.4 found batch 0 1 1; 0.4 found vote 1 {FIRST} 1 cut; 0.4 start"
 ELECTED = f"""0.3 append 1 promise {SECOND}; 0.3 durable 1; 0.2 append 4 promise {SECOND}; 0.2 durable 4
     0.2 lists 1 {FIRST} 1 cut; 0.2 answer {SECOND} 1; 0.3 hears {SECOND} 1; 0.3 propose 1 {SECOND} 1 cut"""
@@ -39,6 +44,7 @@ class AcceptTests(unittest.TestCase):
             (READMITTED, "0.4 append 1 batch 0 1 1", "", "readmit.holds_batches"),
             (READMITTED, "0.4 durable 2", "", "readmit.above_promises"),
             (READMITTED, "0.4 readmitted", "", "echo.voting"),
+            (READ_EARLY, "0.1 echo 1 1 1:2:1", "", "serve_read.executed"),
             (RESTARTED, "0.4 found batch 0 1 1", "", "crash"),
             (ELECTED, f"{SECOND} 1 cut", f"{SECOND} 1 empty", "pick.slow_path"),
         ]:
