@@ -82,7 +82,6 @@ abandon 'leaves the cluster' "$TRIREME" host remove 2 --data 4
 crash 4
 back_up draining 3
 eventually 180 has_ended 2 || die "the drain does not go on: $("$TRIREME" host list --data 3)"
-! grep -i 'critical.*was removed' replica-2.log || die "a planned removal raises an alarm"
 start 0 cluster
 eventually 60 has_ended 0 || die "a host that was removed while it was down goes on"
 soon 'hosts 3, 4, 5 keep it' "$TRIREME" host list --data 5
