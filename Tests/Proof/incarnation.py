@@ -70,6 +70,8 @@ class Incarnation:
         member.generations.add(self._generation)
         if not member.is_forgetful:
             member.excused = min(member.excused, self._committed)
+        batches = {tuple(map(int, one[1:])) for one in found if one[0] == "batch"}
+        log.damaged = log.damaged.union(log.batches if self.reads_damage else ()) - batches
         log.crash(found)
         # Of what was durable, the disk must still have all that a later step can read.
         ballots = [ballot_of(one[1 if one[0] == "promise" else 2]) for one in found if one[0] != "batch"]
@@ -78,7 +80,6 @@ class Incarnation:
         rule("crash", log.promise <= max([Ballot(self._epoch), *ballots]))
         open_votes = log.votes_before(Ballot(self._epoch, NOWHERE), self._committed + 1)
         rule("crash", open_votes.items() <= votes)
-        batches = {tuple(map(int, one[1:])) for one in found if one[0] == "batch"}
         needed = self._batches_through(self._committed).union(*(self._needs(slot, entry) for slot, (_, entry) in open_votes.items()))
         rule("crash", needed & log.batches.keys() <= batches)
         log.batches = dict.fromkeys(batches, 0)
@@ -144,7 +145,10 @@ class Incarnation:
         rule("cast.promise", not log.has_closed(slot, at))
         rule("cast.once", log.entry(slot, at) is None)
         rule("cast.above_snapshot", slot > self._member.compacted)
-        rule("cast.possession", log.batches.keys() >= self._needs(slot, entry))
+        if missing := self._needs(slot, entry) - log.batches.keys():
+            # The code votes for a damaged batch whose header is whole, and reports the vote after the repair. The specification has no such batch.
+            rule("cast.possession", missing <= log.damaged)
+            raise Outside("a damaged disk has lost what was durable")
 
     def on_report(self, text: str, first: str, last: str) -> None:
         ballot, (told, told_first, told_last) = ballot_of(text), self._run

@@ -19,6 +19,7 @@ READ_EARLY = READMITTED.replace("0.4 start", "0.4 start; 0.4 read 1 1") + f"""; 
     0.3 append 1 vote 2 {FIRST} 1 empty; 0.3 durable 1; 0.3 report {FIRST} 2 2; 0.1 commit 2 empty votes
     0.4 execute 1 0 1 1 1; 0.4 executed 1; 0.4 commit 2 empty entries; 0.4 serve 1"""
 RESTARTED = f"0.4 open 1 2 1; 0.4 found batch 0 1 1; 0.4 found vote 1 {FIRST} 1 cut; 0.4 start"
+ROTTEN = f"0.3 append 1 batch 0 1 1; 0.3 durable 1; 0.4 open 2 2 1 damaged; 0.4 start; 0.4 append 1 vote 1 {FIRST} 1 cut"
 ELECTED = f"""0.3 append 1 promise {SECOND}; 0.3 durable 1; 0.2 append 4 promise {SECOND}; 0.2 durable 4
     0.2 lists 1 {FIRST} 1 cut; 0.2 answer {SECOND} 1; 0.3 hears {SECOND} 1; 0.3 propose 1 {SECOND} 1 cut"""
 
@@ -51,6 +52,12 @@ class AcceptTests(unittest.TestCase):
             with self.subTest(rule):
                 self.assertEqual(outcome(whole(story)), ACCEPTED)
                 self.assertIn(f"breaks {rule}:", outcome(whole(story).replace(right, wrong)))
+
+    def test_only_a_damaged_disk_excuses_a_vote_for_a_batch_that_it_has_lost(self) -> None:
+        log = whole(ROTTEN)
+        self.assertIn("a damaged disk has lost", outcome(log))
+        for line, other in [(" damaged", ""), ("0.3 append 1 batch 0 1 1", "")]:
+            self.assertIn("breaks cast.possession:", outcome(log.replace("0.3 durable 1", "").replace(line, other)))
 
     def test_only_the_transfers_mix_may_lack_steps(self) -> None:
         self.assertIn(NO_STEPS, outcome("- run transfers 1\n- end\n"))
