@@ -71,8 +71,8 @@ class Incarnation:
         if not member.is_forgetful:
             member.excused = min(member.excused, self._committed)
         batches = {tuple(map(int, one[1:])) for one in found if one[0] == "batch"}
-        log.damaged = log.damaged.union(log.batches if self.reads_damage else ()) - batches
         log.crash(found)
+        log.damaged = log.damaged.union(log.batches if self.reads_damage else ()) - batches
         # Of what was durable, the disk must still have all that a later step can read.
         ballots = [ballot_of(one[1 if one[0] == "promise" else 2]) for one in found if one[0] != "batch"]
         votes = {(int(one[1]), vote_of(*one[2:])) for one in found if one[0] == "vote"}

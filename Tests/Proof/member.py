@@ -13,7 +13,7 @@ class Log:
         self.votes: dict[int, dict[Vote, int]] = {}
         self.vows: dict[tuple[int, Ballot], int] = {}
         self.batches: dict[tuple[int, ...], int] = {}
-        # Batches that it appended, and that a start on a damaged disk did not find.
+        # Batches that were durable, and that a start on a damaged disk did not find.
         self.damaged: set[tuple[int, ...]] = set()
         self.durable = 0
         self.last_voted: dict[int, int] = {}  # The highest slot in each epoch.

@@ -56,8 +56,8 @@ class AcceptTests(unittest.TestCase):
     def test_only_a_damaged_disk_excuses_a_vote_for_a_batch_that_it_has_lost(self) -> None:
         log = whole(ROTTEN)
         self.assertIn("a damaged disk has lost", outcome(log))
-        for line, other in [(" damaged", ""), ("0.3 append 1 batch 0 1 1", "")]:
-            self.assertIn("breaks cast.possession:", outcome(log.replace("0.3 durable 1", "").replace(line, other)))
+        for line in [" damaged", "0.3 append 1 batch 0 1 1", "0.3 durable 1"]:
+            self.assertIn("breaks cast.possession:", outcome(log.replace(line, "")))
 
     def test_only_the_transfers_mix_may_lack_steps(self) -> None:
         self.assertIn(NO_STEPS, outcome("- run transfers 1\n- end\n"))

@@ -34,7 +34,9 @@ package final class RunSteps {
         -> ProcessSteps
     {
         let known = clusters.first { $0.wire === endpoint.wire }?.log
-        let log = known ?? StepLog(cluster: clusters.count, founding: scenario.quorums, sink: write)
+        // A copy of a member's disk is no member, so its steps are not written. A member that acted on them would be refused.
+        let sink = endpoint.wire.isCopy ? { _ in } : write
+        let log = known ?? StepLog(cluster: clusters.count, founding: scenario.quorums, sink: sink)
         if known == nil { clusters.append((endpoint.wire, log)) }
         if !isJudged { endpoint.wire.referee.isMute = true }
         let announces = scenario.fileSettings(endpoint.replica, incarnation: endpoint.incarnation).announced > 0
