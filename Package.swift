@@ -56,6 +56,7 @@ let base = layer(
     module("TriremeRequests", "TriremeConfiguration", "TriremeStateMachine", "TriremeWire"),
     module("TriremeTransactions", "TriremeConfiguration", "TriremeRequests", "TriremeStateMachine", "TriremeWire"),
     module("TriremeSchema", "TriremeConfiguration", "TriremeStateMachine", "TriremeTransactions", "TriremeWire"),
+    module("TriremeRegisters", "TriremeConfiguration", "TriremeCore", "TriremeWire"),
     module("TriremeText", "TriremeConfiguration"))
 
 /// One replica: the protocol's disk and network, and its threads.
@@ -94,8 +95,8 @@ let remote = layer(
         "TriremeClientProtocol", "CTriremeSockets", "TriremeConfiguration", "TriremeRequests", "TriremeTyped",
         "TriremeWire", tls),
     module(
-        "TriremeClient", "CTriremeSockets", "TriremeClientProtocol", "TriremeConfiguration", "TriremeRequests",
-        "TriremeStateMachine", "TriremeTyped", "TriremeWire", tls),
+        "TriremeClient", "CTriremeSockets", "TriremeClientProtocol", "TriremeConfiguration", "TriremeRegisters",
+        "TriremeRequests", "TriremeStateMachine", "TriremeTyped", "TriremeWire", tls),
     module(
         "TriremeServer", "CTrireme", "CTriremeSockets", "Trireme", "TriremeClientProtocol", "TriremeExecution",
         "TriremeRuntime", access),
@@ -160,8 +161,9 @@ let testKit = layer(
         "TriremeTesting", "Trireme", "TriremeCore", "TriremeExecution", "TriremeRuntime", "TriremeSimulator",
         "TriremeStorage"),
     module(
-        "TriremeSimulator", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeRequests",
-        "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport", "TriremeTyped", "TriremeWire",
+        "TriremeSimulator", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeRegisters",
+        "TriremeRequests", "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
+        "TriremeTyped", "TriremeWire",
         encryption))
 
 /// The command trireme and its benchmarks.
@@ -213,8 +215,12 @@ let tools = layer(
         "TriremeStorage", "TriremeTransport"),
     module("TriremeCAPIBench", "Trireme", "TriremeCAPI", "TriremeExecution"))
 
-/// An example whose test needs network namespaces. It is built with the rest, which is quicker than as a package of its own.
-let examples = layer("Examples", executable("site", "TriremeShards", path: "Sites/Sources/site"))
+/// Examples whose tests need network namespaces. They are built with the rest, which is quicker than as packages of their own.
+let examples = layer(
+    "Examples", executable("site", "TriremeShards", path: "Sites/Sources/site"),
+    executable("leader", "TriremeShards", path: "Leader/Sources/leader"))
+
+let benchmarks = layer("Benchmarks/network", executable("site-load", "TriremeShards", path: "SiteLoad"))
 
 let tests = layer(
     "Tests",
@@ -267,7 +273,10 @@ let tests = layer(
         name: "TriremeExplorerTests", dependencies: ["TriremeCore", "TriremeExplorer"], swiftSettings: settings),
     .testTarget(
         name: "TriremeSimulatorTests",
-        dependencies: ["TriremeCore", "TriremeReports", "TriremeSimulator", "TriremeStorage", "TriremeTransport"],
+        dependencies: [
+            "TriremeCore", "TriremeRegisters", "TriremeReports", "TriremeSimulator", "TriremeStorage",
+            "TriremeTransport",
+        ],
         resources: [.copy("Corpus.txt")], swiftSettings: unoptimized),
     suite("TriremeSimulatorCLITests", "TriremeSimulatorCLI"),
     suite("TriremeTestingTests", "Trireme", "TriremeSimulator", "TriremeTesting"),
@@ -318,7 +327,7 @@ let package = Package(
     targets: Array(
         [
             core, base, engine, api, remote, sharding, security, monitor, keyValue, bindings, testKit, programs, tools,
-            examples,
+            examples, benchmarks,
             tests,
         ].joined())
 )

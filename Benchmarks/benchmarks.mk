@@ -4,6 +4,7 @@
 #   make bench-hosts [ARGS="…"]     the same through a daemon on each, as on real hosts, beside bench-network (root)
 #   make bench-moves [ARGS="…"]     what a move between shards costs their writers, and a transaction beside a command
 #   make bench-sites [ARGS="…"]     latency from each of some distant sites, in each ordering (root)
+#   make bench-pauses [ARGS="…"]    each site's own pause when another dies: in one shard, in home shards, with registers (root)
 #   make bench-failover [ARGS="…"]  the longest gap when the sequencer is killed or stopped, over 15 runs
 #   make bench-quorums [ARGS="…"]   small second-phase quorums beside majorities
 #   make bench-votes [ARGS="…"]     votes to everybody first beside votes to the sequencer first, by number of members
@@ -27,7 +28,7 @@
 #   make compare [ARGS="…"]         redis and etcd beside Trireme
 #   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   a bare program of the same work beside Trireme, by turns
 
-.PHONY: bench-moves bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
+.PHONY: bench-moves bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-pauses bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
   bench-yardstick bench-shards bench-c bench-typed bench-exchange bench-encryption bench-remote bench-instructions bench-turns bench-check bench-block-requests bench-compression
 bench-network: build
 	Benchmarks/network/$(if $(ARGS),run $(ARGS),conditions.py $(ROWS))
@@ -40,6 +41,9 @@ bench-moves: build
 
 bench-sites: build
 	Benchmarks/network/sites $(ARGS)
+bench-pauses:
+	Tools/build 'the load of sites' --product site-load
+	Benchmarks/network/pauses.py $(ARGS)
 
 bench-failover: build
 	Benchmarks/compare/failover $(ARGS)

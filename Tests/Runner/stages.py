@@ -72,7 +72,8 @@ REGULAR: list[Stage] = [
     Stage("lint", "make lint mutants-check", Load.COMPUTES),
     Stage("docs", "Tests/links-in-docs.py && Tests/names-in-docs.py && Tests/capabilities.py", Load.COMPUTES, ("build",)),
     Stage("bench-types", "Tests/small-bench-types", Load.COMPUTES, ("build",)),
-    Stage("proof", f"Tests/Proof/prove.py; Tests/Proof/sentences.py; python3 -m unittest discover -s Tests/Proof; {FOLLOWED.format(seeds=2)}", Load.COMPUTES, ("build",)),
+    Stage("proof", f"Tests/Proof/prove.py; Tests/Proof/sentences.py; python3 -m unittest discover -s Tests/Proof; {FOLLOWED.format(seeds=2)}; "
+          ".build/release/trireme simulate --steps --mix wide --seed 225 | Tests/Proof/accept.py", Load.COMPUTES, ("build",)),
     Stage("seeds", ".build/release/trireme simulate --mix all --seed 201 --seeds 10", Load.COMPUTES, ("build",)),
 ]
 
@@ -81,6 +82,8 @@ LONG: list[Stage] = [
     slow("older-upgrade", "Tests/EndToEnd/upgrade.sh 91547c5", "build"),
     slow("lossy-upgrade", "Tests/EndToEnd/switch.sh 44b896a4", "build"),
     slow("upgrade-shards", "Tests/EndToEnd/upgrade-shards.sh", "build"),
+    slow("registers", "Tests/EndToEnd/registers.sh; .build/release/trireme simulate --registers --seeds 2000", "build"),
+    slow("upgrade-directory", "Tests/EndToEnd/upgrade-directory.sh", "build"),
     slow("filesystems", "Tests/EndToEnd/filesystems.sh", "build"),
     slow("growing", "Tests/EndToEnd/growing.sh", "build"),
     slow("directory", "Tests/EndToEnd/directory.sh", "build"),

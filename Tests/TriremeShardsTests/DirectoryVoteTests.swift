@@ -50,7 +50,7 @@ private struct Voting {
     }
     private mutating func ask(_ number: Int) {
         guard let proposal = proposals[number].proposal else { return }
-        letters += proposal.voters.map { .question(proposal.question, to: $0.host, proposal: number) }
+        letters += proposal.voters.map { .question(proposal.question, to: $0, proposal: number) }
     }
 
     private mutating func deliver(_ letter: Letter) -> Bool {

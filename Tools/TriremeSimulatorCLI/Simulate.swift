@@ -80,6 +80,8 @@ struct Simulate: ParsableCommand {
     var delays = false
     @Flag(help: "Measure the throughput on simulated switches of 10 and 100 Gbit/s.")
     var switches: Bool = false
+    @Flag(help: "Run the registers instead, through crashes, lost disks, lost messages and changes of their keepers.")
+    var registers: Bool = false
     @Option(help: ArgumentHelp("With --crash-points: try every n-th boundary (default: 1).", valueName: "n"))
     var every = 1
     @Option(help: ArgumentHelp("Run new seeds for so long, then say which situations were met.", valueName: "seconds"))
@@ -119,6 +121,7 @@ struct Simulate: ParsableCommand {
             return
         }
         if linkSets { throw ExitCode(searchLinkSets()) }
+        if registers { throw ExitCode(runRegisters()) }
         if let soak { throw ExitCode(try runSoak(seconds: soak)) }
         if let corpus { throw ExitCode(try replay(corpus)) }
         var code: Int32 = 0
@@ -144,6 +147,21 @@ struct Simulate: ParsableCommand {
             if !counts.violations.isEmpty { code = 1 }
         }
         return code
+    }
+
+    private func runRegisters() -> Int32 {
+        var (calls, sweeps) = (0, 0)
+        for number in 0..<UInt64(seeds ?? (seed == nil ? 1_000 : 1)) {
+            let each = (seed ?? 1) &+ number
+            let run = RegisterRun(seed: each)
+            if let violation = run.violation {
+                Terminal.say("trireme simulate --registers --seed \(each): \(violation)")
+                return 1
+            }
+            (calls, sweeps) = (calls + run.answeredCalls, sweeps + run.finishedSweeps)
+        }
+        Terminal.say("\(calls) answered calls are linearizable, through \(sweeps) changes of keepers")
+        return 0
     }
 
     private func searchLinkSets() -> Int32 {

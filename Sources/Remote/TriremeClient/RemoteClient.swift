@@ -184,6 +184,11 @@ public final class RemoteClient: @unchecked Sendable {
         conversation.add(request, tag: tag)
     }
 
+    func submit(registerCall bytes: [UInt8], tag: UInt64) throws(TriremeError) {
+        try admit()
+        try conversation.add(registerCall: bytes, tag: tag)
+    }
+
     private func admit() throws(TriremeError) {
         guard !conversation.isClosed else { throw .clientIsClosed }
         if connector.refusal != nil { connector.refusal = nil }

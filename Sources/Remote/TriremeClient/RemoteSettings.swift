@@ -57,6 +57,8 @@ public struct RemoteSettings: Sendable {
     package var schema: ServiceSchema?
     /// Of a client without types, which asks for the service's.
     var asksForSchema: Bool = false
+    /// Of ``RemoteRegisters``.
+    var wantsRegisters: Bool = false
     /// Of a client of shards that has only the schema. Its caller ends each request with a `ClaimedRange`.
     package var claimsRanges: Bool = false
     /// As TRIREME_FAIL_FAST.

@@ -18,11 +18,17 @@ public struct RemoteShardedService<Service: ShardedService>: ServiceEndpoint {
     public init(_ settings: RemoteSettings) async throws(TriremeError) {
         let coder = try ServiceCoder<Service>()
         raw = try await RemoteShards(settings.with(coder.wires.schema))
-        router = ServiceRouter(raw.router, coder)
+        guard raw.home != nil || ShareRules<Service>.declared == nil else {
+            throw TriremeError(
+                .invalidConfiguration,
+                "\(Service.self) is a CommutingService, and the host that has answered names no home shard: name a host that runs this service"
+            )
+        }
+        router = ServiceRouter(raw.router, coder, home: raw.home)
     }
 
     /// Submits a command to its shard, again if need be, and waits for its reply. It is executed once at most.
-    /// It also returns the command's position in its shard.
+    /// One that commutes goes to the home shard of the first host that has answered. It also returns the command's position in its shard.
     public func submitWithPosition(
         _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
@@ -42,6 +48,15 @@ public struct RemoteShardedService<Service: ShardedService>: ServiceEndpoint {
         _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition) {
         try await router.query(query, strength, timeout: timeout)
+    }
+
+    /// Asks several shards the same query, and folds their answers. It works as `ServiceHost.view` does.
+    public func view<Value>(
+        _ query: Service.Query, of shards: [Int]? = nil, atLeast positions: [Int: CommandPosition] = [:],
+        strength: ReadStrength = .local, timeout: Duration = .seconds(10), into initial: Value,
+        _ fold: (inout Value, _ shard: Int, Service.Answer) -> Void
+    ) async throws(TriremeError) -> ShardView<Value> {
+        try await router.view(query, of: shards, atLeast: positions, strength, timeout: timeout, into: initial, fold)
     }
 
     /// The events of some shards in one order, or of all for `nil`. It throws `unsupportedVersion` for one that it cannot decode.

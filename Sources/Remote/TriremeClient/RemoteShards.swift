@@ -11,13 +11,17 @@
 /// holds up no request for another one. A cluster without shards counts as one shard.
 public final class RemoteShards: Sendable {
     let router: ShardRouter
+    /// That of the host that has told the first map.
+    let home: Int?
 
     /// Returns once a host has told the map. It connects to a shard at its first use.
     ///
     /// - Parameter settings: its addresses are the `clientPort` of any host, or the port of any shard. Its limits hold for each shard.
     /// - Throws: as ``RemoteCluster/init(_:)``.
     public init(_ settings: RemoteSettings) async throws(TriremeError) {
-        let atlas = ShardAtlas(try await ShardMap(fetchingWith: settings)) { (known) throws(TriremeError) in
+        let first = try await ShardMap(fetchingWith: settings)
+        home = first.home
+        let atlas = ShardAtlas(first) { (known) throws(TriremeError) in
             try await ShardMap(fetchingWith: settings.guided(by: known))
         }
         router = ShardRouter(atlas) { (shard) throws(TriremeError) in

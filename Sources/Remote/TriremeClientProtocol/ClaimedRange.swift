@@ -25,6 +25,12 @@ package enum ClaimedRange {
             Int(item[item.count - 2]) | Int(item[item.count - 1]) << 8
         )
         guard claimed != none, let own = range(request), own != claimed else { return request }
+        guard own < KeyRange.count else {
+            throw TriremeError(
+                .invalidArgument,
+                "the query reads a share, and one shard has only a part of the answer: ask each shard without a key, and fold the answers"
+            )
+        }
         throw TriremeError(
             .invalidArgument,
             "the key is not this request's own (it is in range \(claimed), and the service's in range \(own)), so it had no effect: give the key that the service's key(of:) gives"

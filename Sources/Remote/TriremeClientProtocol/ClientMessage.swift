@@ -36,6 +36,7 @@ package enum Purpose: Equatable, Sendable {
     /// A shard serves only a client that names it.
     case cluster(ClusterID)
     case map
+    case registers
 }
 
 package enum ClientMessage {
@@ -53,16 +54,19 @@ package enum ClientMessage {
     case awaitTime(id: UInt64, time: UInt64)
     /// One at a time.
     case hold(HoldRequest)
+    /// An encoded `RegisterCall`. Replies come in any order.
+    case registerCall(id: UInt64, [UInt8])
 
     package init(kind: UInt32, body: UnsafeRawBufferPointer) throws(Malformed) {
         var fields = FieldReader(body)
         switch kind {
-        case 1, 9, 10, 12, 13, 14:
+        case 1, 9, 10, 12, 13, 14, 31:
             self = .hello(
                 user: Array(try fields.sized()), secret: Array(try fields.sized()),
                 statusMilliseconds: try fields.u32(),
-                kind == 1 || kind == 12 ? .anyCluster : kind == 10 ? .map : .cluster(try fields.cluster()),
-                wantsSchema: kind >= 12, claimsRanges: kind == 14)
+                kind == 1 || kind == 12
+                    ? .anyCluster : kind == 10 ? .map : kind == 31 ? .registers : .cluster(try fields.cluster()),
+                wantsSchema: (12...14).contains(kind), claimsRanges: kind == 14)
         case 2:
             let header = CommandHeader(
                 session: try fields.u64(), number: try fields.u64(), oldestUnanswered: try fields.u64(),
@@ -85,7 +89,14 @@ package enum ClientMessage {
                 HoldRequest(
                     name, of: kind, after: position.cluster == ClusterID(high: 0, low: 0) ? nil : position,
                     boundBytes: bound == 0 ? nil : bound))
-        default: throw Malformed("a message is of kind \(kind), and a client's kinds are 1 to 15")
+        case 32:
+            guard body.count <= ClientProtocol.registerCallBytesMaximum else {
+                throw Malformed(
+                    "a call of a register has \(body.count) bytes, and may have \(ClientProtocol.registerCallBytesMaximum)"
+                )
+            }
+            self = .registerCall(id: try fields.u64(), Array(try fields.sized()))
+        default: throw Malformed("a message is of kind \(kind), and a client's kinds are 1 to 15, 31 and 32")
         }
         try fields.finish()
     }
@@ -106,6 +117,7 @@ package enum ClientMessage {
             let kind: UInt32 =
                 switch purpose {
                 case .map: 10
+                case .registers: 31
                 case .anyCluster: wantsSchema ? 12 : 1
                 case .cluster: claimsRanges ? 14 : wantsSchema ? 13 : 9
                 }
@@ -151,6 +163,11 @@ package enum ClientMessage {
                 out.append(UInt32(request.kind == .events ? 0 : 1))
                 out.append(request.position)
                 out.append(UInt64(request.boundBytes ?? 0))
+            }
+        case .registerCall(let id, let bytes):
+            out.message(32) {
+                out.append(id)
+                bytes.withUnsafeBytes { out.append(sized: $0) }
             }
         case .unsubscribe(let id): out.message(8) { out.append(id) }
         case .awaitTime(let id, let time):

@@ -3,7 +3,9 @@ import TriremeConfiguration
 import TriremeRequests
 
 package enum ClientProtocol {
-    package static let version: UInt8 = 5
+    package static let version: UInt8 = 6
+    /// From this version on a host serves registers, and its map names its home shard.
+    package static let sitesVersion: UInt8 = 6
     /// From this version on a client may make, advance and release holds.
     package static let holdsVersion: UInt8 = 5
     /// From this version on a replica names the read that has crashed it.
@@ -23,6 +25,7 @@ package enum ClientProtocol {
     package static let commandBytesMaximum: Int = 64 << 20
     /// Of the body of a client's message: the largest command and its fields.
     package static let requestBytesMaximum: Int = commandBytesMaximum + 64
+    package static let registerCallBytesMaximum: Int = 2_048
     package static let itemsMaximum: Int = 16_384
     package static let subscriptionsMaximum: Int = 64
     package static let membersMaximum: Int = 256

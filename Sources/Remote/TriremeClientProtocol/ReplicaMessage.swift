@@ -43,6 +43,8 @@ package enum ReplicaMessage {
     case fatalRead(FatalRead)
     /// `nil`: it is done.
     case holdOutcome(TriremeError?)
+    /// An encoded `RegisterCall.Reply`.
+    case registerReply(id: UInt64, UnsafeRawBufferPointer)
 
     private static let schemaWire: Wire<[ServiceSchema.Stored]> = TransactionCoding.wire()
     static let repliesKind: UInt32 = 19
@@ -85,7 +87,8 @@ package enum ReplicaMessage {
         case 28: self = .refusal(try Self.queue(&fields), try Self.refusal(&fields))
         case 30: self = .holdOutcome(fields.rest.isEmpty ? nil : try fields.error())
         case 29: self = .fatalRead(FatalRead(length: Int(try fields.u32()), hash: try fields.u64()))
-        default: throw Malformed("a message is of kind \(kind), and a replica's kinds are 16 to 30")
+        case 33: self = .registerReply(id: try fields.u64(), try fields.sized())
+        default: throw Malformed("a message is of kind \(kind), and a replica's kinds are 16 to 30, and 33")
         }
         try fields.finish()
     }
@@ -171,6 +174,11 @@ package enum ReplicaMessage {
                 out.append(read.hash)
             }
         case .holdOutcome(let failure): out.message(30) { if let failure { out.append(failure) } }
+        case .registerReply(let id, let bytes):
+            out.message(33) {
+                out.append(id)
+                out.append(sized: bytes)
+            }
         case .map(let map): out.message(25) { out.append(map) }
         case .passed(let id, let time):
             out.message(26) {

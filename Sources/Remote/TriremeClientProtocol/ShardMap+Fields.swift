@@ -24,9 +24,12 @@ extension FieldReader {
                 return shard
             }
         }
-        do { return try ShardMap(cluster: cluster, shards: shards, removed: removed) } catch {
+        var map: ShardMap
+        do { map = try ShardMap(cluster: cluster, shards: shards, removed: removed) } catch {
             throw Malformed("its map is wrong (\(error))")
         }
+        if !rest.isEmpty { map.home = Int(try u32()) }
+        return map
     }
 
     private mutating func shard() throws(Malformed) -> ShardMap.Entry {
@@ -58,8 +61,9 @@ extension StreamBuffer {
             append(UInt32(shard.addresses.count))
             for address in shard.addresses { append(address) }
         }
-        guard !map.removed.isEmpty else { return }
+        guard !map.removed.isEmpty || map.home != nil else { return }
         append(UInt32(map.removed.count))
         for shard in map.removed { append(shard.description) }
+        if let home = map.home { append(UInt32(home)) }
     }
 }

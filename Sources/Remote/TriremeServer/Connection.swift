@@ -58,6 +58,8 @@ final class Connection {
     var feeds: FeedSender?
     /// It ends with the connection, or it could undo what its client has done at another replica since.
     var holdChange: Task<Void, Never>?
+    /// Calls of registers that have no reply yet.
+    var registerCalls: Int = 0
     /// Subscriptions that it has begun since the last tick.
     var newSubscriptions: Int = 0
     /// Queues that this replica no longer answers. The goodbye follows the outcomes of the others.

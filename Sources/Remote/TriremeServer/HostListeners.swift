@@ -19,17 +19,19 @@ package final class HostListeners: Sendable {
     ///   - onlyAdministrators: other users do not get in.
     package init(
         _ file: Configuration, host: Int, onlyAdministrators: Bool = false, hosts: HostAdmission? = nil,
+        registers: (any RegisterDesk)? = nil,
         warn: @escaping @Sendable (String) -> Void
     ) throws(TriremeError) {
         var hosts = hosts
         hosts?.isForHostsOnly = file.member(host)?.clientPort == nil
         let gate = try Gate(file, onlyAdministrators: onlyAdministrators, hosts: hosts)
-        let directory = ShardDirectory(try file.shardMap)
+        let directory = ShardDirectory(try file.shardMap, home: file.homeShard(ofHost: host))
         var mailbox: Mailbox?
         if let own = file.member(host), let port = own.clientPort {
             let made = try Mailbox()
             try ListenerLoop(
-                Signpost(served: nil, directory: directory), Self.places(own, port).map(ListeningSocket.init), gate,
+                Signpost(served: nil, directory: directory, registers: registers),
+                Self.places(own, port).map(ListeningSocket.init), gate,
                 made,
                 ListenerLimits(), warn: warn
             ).start()
@@ -79,6 +81,7 @@ package final class HostListeners: Sendable {
         try gate.reload()
     }
     package func dismissChangedCallers() {
+        mailbox?.post { $0.dismissChangedUsers() }
         for listener in listeners.withLock({ $0.values }) { listener.dismissChangedUsers() }
     }
 

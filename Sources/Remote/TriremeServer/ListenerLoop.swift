@@ -91,9 +91,20 @@ final class ListenerLoop: @unchecked Sendable {
         connections[id]?.finishHold(failure)
         touch(id: id)
     }
+    func finishRegisterCall(_ call: UInt64, of id: UInt64, _ reply: [UInt8]) {
+        guard let connection = connections[id], connection.stage == .open else { return }
+        connection.registerCalls -= 1
+        reply.withUnsafeBytes { connection.send(.registerReply(id: call, $0)) }
+        touch(connection)
+    }
     func settle(id: UInt64, _ verdict: Admission) {
         guard let connection = connections[id] else { return }
-        if reception.settle(connection, verdict, at: signpost) { served?.bulletin.welcome(connection) }
+        if reception.settle(connection, verdict, at: signpost) {
+            served?.bulletin.welcome(connection)
+            if let registers = signpost?.registers, let cluster = signpost?.directory?.cluster {
+                registers.welcome(connection, to: cluster)
+            }
+        }
         touch(connection)
     }
     func dismissChangedUsers() {
@@ -195,7 +206,8 @@ final class ListenerLoop: @unchecked Sendable {
             connection.newSubscriptions = 0
             if connection.stage == .checking { connection.send(.status(.notReady, clock: 0)) }
             let isTold =
-                connection.stage == .open && connection.hasOutputRoom && served?.bulletin.update(connection) == true
+                connection.stage == .open && connection.hasOutputRoom
+                && (served?.bulletin.update(connection) ?? signpost?.registers?.update(connection)) == true
             if isTold || connection.stage == .checking || removal != nil { touch(connection) }
         }
         relieveOutput(now)
@@ -254,7 +266,12 @@ final class ListenerLoop: @unchecked Sendable {
                 if connection.stage == .open { stream.input.removeFirst(stream.input.count) }
                 if connection.hasAnsweredAll { connection.dismiss(removal) }
             } else if let requests = served?.requests {
-                try read(from: connection, requests)
+                try read(from: connection) { (message) throws(Malformed) in try requests.take(message, from: connection)
+                }
+            } else if let registers = signpost?.registers {
+                try read(from: connection) { (message) throws(Malformed) in
+                    try registers.take(message, from: connection, mailbox)
+                }
             }
         } catch {
             reception.note(.malformed, of: connection, detail: error.reason)
@@ -290,7 +307,7 @@ final class ListenerLoop: @unchecked Sendable {
         }
     }
 
-    private func read(from connection: Connection, _ requests: Requests) throws(Malformed) {
+    private func read(from connection: Connection, take: (ClientMessage) throws(Malformed) -> Bool) throws(Malformed) {
         let input = connection.stream.input
         if exchange(&connection.isHeld, with: false) { connection.since = monotonicNanoseconds() }
         while connection.stage == .open, let frame = Frame(input.bytes) {
@@ -305,9 +322,7 @@ final class ListenerLoop: @unchecked Sendable {
                 (connection.largeBytes, largeBytes) = (frame.bodyBytes, largeBytes + frame.bodyBytes)
             }
             guard let body = frame.body else { return }
-            guard try requests.take(try ClientMessage(kind: frame.kind, body: body), from: connection) else {
-                return hold(connection)
-            }
+            guard try take(try ClientMessage(kind: frame.kind, body: body)) else { return hold(connection) }
             input.removeFirst(frame.totalBytes)
             releaseLarge(of: connection)
         }

@@ -44,6 +44,7 @@ final class Requests {
         let cluster = commands.client.cluster
         switch message {
         case .hello: throw Malformed("a second hello came")
+        case .registerCall: throw Malformed("a call of a register came without a hello for registers")
         case .commands(let header, let items):
             let deadline = header.deadline == 0 ? nil : Deadline(word: header.deadline)
             return submit(items, to: .commands, from: connection) { (client, items, done) throws(TriremeError) in

@@ -13,7 +13,13 @@ final class ShardDirectory: Sendable {
     private let stored: Mutex<ShardMap>
     private let locals: Mutex<[Int: Local]> = Mutex([:])
 
-    init(_ map: ShardMap) { stored = Mutex(map) }
+    /// The home shard of this host's site.
+    let home: Int?
+
+    init(_ map: ShardMap, home: Int?) {
+        stored = Mutex(map)
+        self.home = home
+    }
 
     var ofFile: ShardMap {
         get { stored.withLock { $0 } }

@@ -7,6 +7,8 @@ struct Signpost {
     let served: ServedReplica?
     /// `nil` in a cluster without shards, and for a shard that a program listens for by itself.
     let directory: ShardDirectory?
+    /// Only at a host's own port.
+    var registers: (any RegisterDesk)?
 
     /// The goodbye of a replica whose shard was removed.
     var removal: TriremeError? {
@@ -18,6 +20,11 @@ struct Signpost {
         do throws(TriremeError) {
             switch connection.purpose {
             case .map: connection.leave(with: .map(try map(forVersion: connection.version)))
+            case .registers:
+                guard registers == nil else { return true }
+                throw TriremeError(
+                    .invalidConfiguration,
+                    "this port serves no registers: name the clientPort of a host in a cluster with shards")
             // A client that does not name the shard has not chosen it by a key ◆.
             case .anyCluster where served == nil || served?.shard != nil: throw .needsRouter
             case .cluster(let wanted) where served == nil || (served?.shard != nil && served?.cluster != wanted):
@@ -34,7 +41,8 @@ struct Signpost {
     }
 
     private func map(forVersion version: UInt8) throws(TriremeError) -> ShardMap {
-        if let map = directory?.map {
+        if var map = directory?.map {
+            if version >= ClientProtocol.sitesVersion { map.home = directory?.home }
             return version >= ClientProtocol.removalsVersion
                 ? map : try ShardMap(cluster: map.cluster, shards: map.shards)
         }

@@ -12,6 +12,7 @@ package final class HostBase: Sendable {
     let dataDirectory: String
     let store: DirectoryStore
     let proposer: DirectoryProposer
+    let registers: RegisterNode
     /// The operator has said that this host may have lost data, and it had no directory.
     private let mayRejoin: Bool
     /// Where the first directory that it has got knows another incarnation of it: the shards that the directory gave it then.
@@ -39,8 +40,16 @@ package final class HostBase: Sendable {
         let host = plan.host
         let directory = try HostDirectory(
             at: dataDirectory, configuration, plan: plan, format: format, joins: joins, warn: warn)
-        let store = try DirectoryStore(in: dataDirectory, file)
+        let registerFile = RegisterFile(in: dataDirectory, of: file.clusterID)
+        let votes = try registerFile.read()
+        let store = try DirectoryStore(in: dataDirectory, file, registersOf: votes?.incarnation)
+        if store.hasLostRegisters {
+            warn(
+                "registers: \(registerFile.path) is missing or damaged, so this host votes again once the other keepers have copied theirs to it"
+            )
+        }
         let network = try HostNetwork(configuration, host: host)
+        let registers = RegisterNode(host: host, registerFile, found: votes, store, network)
         let hosts = HostAdmission(
             keyedTLS: { network.cipher.session(isServer: true) },
             removedSecrets: { network.cipher.removals.load(ordering: .sequentiallyConsistent) },
@@ -49,7 +58,8 @@ package final class HostBase: Sendable {
         do {
             if !isDaemon || configuration.partitions == 1 {
                 listeners = try HostListeners(
-                    configuration, host: host, onlyAdministrators: isDaemon, hosts: hosts, warn: warn)
+                    configuration, host: host, onlyAdministrators: isDaemon, hosts: hosts, registers: registers,
+                    warn: warn)
             }
         } catch {
             guard configuration.member(host)?.clientPort == nil else {
@@ -63,6 +73,7 @@ package final class HostBase: Sendable {
         }
         (id, self.configuration, self.dataDirectory) = (host, configuration, dataDirectory)
         (self.store, self.network, proposer) = (store, network, DirectoryProposer(host: host, store, network))
+        self.registers = registers
         mayRejoin = joins && store.directory == nil
         supervisor = ShardSupervisor(directory, listeners: listeners, callersAreRemote: isDaemon)
         steering = ClientSteering(host: host, network, supervisor)
@@ -74,6 +85,7 @@ package final class HostBase: Sendable {
     package func stop() {
         network.stop()
         store.stop()
+        registers.stop()
     }
 
     /// `nil` unless this host was started to join, has lost its data directory, and knows that by now.

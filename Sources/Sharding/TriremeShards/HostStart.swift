@@ -22,6 +22,8 @@ package struct HostStart: Sendable {
     /// Set for a service whose ranges can move.
     var moves: TransactionCoding.Encoder?
     var schema: ServiceSchema?
+    /// Set for a `CommutingService`.
+    var hasShares: Bool = false
 
     package init(
         _ configuration: Configuration, _ id: Int, _ dataDirectory: String, _ format: Bool, _ joins: Bool,
@@ -35,6 +37,23 @@ package struct HostStart: Sendable {
         log = try? ReplicaLog(logger)
         self.logger = log?.relayed ?? logger
         lead = HostLead { configuration }
+    }
+
+    /// ◆ A transaction or a move knows only keys, and a share belongs to none.
+    func checkShares(of service: String) throws(TriremeError) {
+        guard hasShares else { return }
+        guard transactions == nil, moves == nil else {
+            throw TriremeError(
+                .invalidConfiguration,
+                "\(service) is a CommutingService, and its shares cannot take part in transactions or moves: remove its conformance to TransactionalService and MovableService"
+            )
+        }
+        guard let own = configuration.member(id), configuration.homeShard(ofHost: id) == nil else { return }
+        throw TriremeError(
+            .invalidConfiguration,
+            "\(service) is a CommutingService, and host \(id) \(own.site.map { "is in the site \($0), which has no home shard" } ?? "has no site"): "
+                + "found the cluster with Shard.onePerSite, or give the host the site that is the sequencer of a shard with ranges"
+        )
     }
 
     func checkReach(in file: Configuration) throws(TriremeError) {

@@ -53,6 +53,8 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
         start.schema = coder.wires.schema
         try start.configuration.validate()
         try start.checkReach(in: start.configuration)
+        start.hasShares = ShareRules<Service>.declared != nil
+        try start.checkShares(of: "\(Service.self)")
         let signals = ShardSignals()
         raw = try await ShardHost(start) { (shard) throws(TriremeError) in
             let services = services(shard.id)
@@ -65,11 +67,12 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
             history.noteStart(logger: shard.logger)
             return replica
         }
-        router = ServiceRouter(raw.router, coder, usage: raw.links.usage)
+        router = ServiceRouter(
+            raw.router, coder, home: start.configuration.homeShard(ofHost: start.id), usage: raw.links.usage)
         if let steps = start.transactions { raw.links.tend(signals, steps, logger: start.logger) }
     }
 
-    /// Submits a command to the shard of its key, and waits for its reply.
+    /// Submits a command to the shard of its key, and waits for its reply. One that commutes goes to the home shard of this host's site.
     /// It also returns the command's position in its shard's order.
     public func submitWithPosition(_ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil)
         async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition)
@@ -143,10 +146,32 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
         try await router.query(query, strength, timeout: timeout)
     }
 
+    /// Asks several shards the same query, and folds their answers. A shard with a replica on this host answers without the network.
+    ///
+    /// The answers belong to no common moment, and may be stale. So the fold should converge, as that of a CRDT does.
+    ///
+    /// - Parameters:
+    ///   - shards: `nil` for all.
+    ///   - positions: those of an earlier view or of own commands. The view then shows at least as much.
+    ///   - strength: with `.linearizable` the view has every command that was acknowledged before it began. It then waits for each shard's quorum.
+    ///   - fold: gets each shard's answer once, in the order of the shards' numbers.
+    /// - Throws: the error of a shard that does not answer; `invalidArgument` for a `MovableService`.
+    public func view<Value>(
+        _ query: Service.Query, of shards: [Int]? = nil, atLeast positions: [Int: CommandPosition] = [:],
+        strength: ReadStrength = .local, timeout: Duration = .seconds(10), into initial: Value,
+        _ fold: (inout Value, _ shard: Int, Service.Answer) -> Void
+    ) async throws(TriremeError) -> ShardView<Value> {
+        try await router.view(
+            query, of: shards, atLeast: positions, strength, timeout: timeout,
+            advice: { raw.replicas[$0] == nil && raw.map[$0] != nil ? "; this host runs no learner of it" : "" },
+            into: initial, fold)
+    }
+
     /// Makes a session for all shards, as ``ShardHost/session(idle:)`` does.
     public func session(idle: Duration = Session.defaultIdle) throws(TriremeError) -> ServiceShardSession<Service> {
         let session = try raw.session(idle: idle)
-        return ServiceShardSession(raw: session, router: ServiceRouter(session.router, coder, usage: raw.links.usage))
+        return ServiceShardSession(
+            raw: session, router: ServiceRouter(session.router, coder, home: router.home, usage: raw.links.usage))
     }
 
     /// The events of some shards in one order; of all for `nil`. Without a cursor it begins with the very first event of each.

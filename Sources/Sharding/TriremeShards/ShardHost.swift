@@ -86,7 +86,9 @@ public final class ShardHost: Sendable {
         let links = try HostLinks(local.base, user: start.user, schema: start.schema)
         (self.links, steward) = (
             links,
-            Steward(local.base, links, moves: start.moves.map { Coordinator(links.router, $0) }, logger: start.logger)
+            Steward(
+                local.base, links, moves: start.moves.map { Coordinator(links.router, $0) }, hasShares: start.hasShares,
+                logger: start.logger)
         )
         control = start.configuration.isOperable ? EmbeddedControl(local, links, steward) : nil
         steward.start(local)

@@ -26,10 +26,14 @@ extension ShardedService {
     /// See ``ServiceTypes/range``.
     static func rangeReader() -> @Sendable (UnsafeRawBufferPointer, Bool) -> Int? {
         let (commands, queries) = (try? Wire<Command>(), try? Wire<Query>())
+        let shares = ShareRules<Self>.declared
+        // Any shard may execute a command that commutes. No key's range is that of a query which reads a share ◆.
         return { bytes, isQuery in
             isQuery
-                ? queries?.value(from: bytes).map { key(ofQuery: $0).range }
-                : commands?.value(from: bytes).map { key(of: $0).range }
+                ? queries?.value(from: bytes).map {
+                    shares?.readsShare($0) == true ? KeyRange.count : key(ofQuery: $0).range
+                }
+                : commands?.value(from: bytes).flatMap { shares?.commutes($0) == true ? nil : key(of: $0).range }
         }
     }
 }

@@ -23,6 +23,8 @@ public struct ShardMap: Sendable, Equatable {
     /// All shards, by rising number.
     public let shards: [Entry]
     package let removed: [RemovedShard]
+    /// Only in a map that a host has just told a client: the home shard of that host's site.
+    package var home: Int?
     /// For each range, its owner's place in ``shards``.
     private let owners: [UInt16]
 

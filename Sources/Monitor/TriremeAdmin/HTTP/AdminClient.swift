@@ -22,7 +22,8 @@ package struct AdminClient: Sendable {
     package typealias Sink = @Sendable (UnsafeRawBufferPointer) throws -> Void
     private typealias Connection = NIOAsyncChannel<HTTPClientResponsePart, HTTPClientRequestPart>
 
-    private static let bodyMaximum: Int = 1 << 20
+    /// As at the control socket. The registers of a backup are the largest answer.
+    private static let bodyMaximum: Int = 4 << 20
 
     private let host: String
     private let port: Int

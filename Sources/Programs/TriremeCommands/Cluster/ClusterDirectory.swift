@@ -113,7 +113,7 @@ package struct ClusterDirectory {
             for directory in [replica(id)] + ShardDisks.directories(in: replica(id)).map(\.path) {
                 for name in [
                     "memory", "counters", "executing", "shards", "access", "access.new", "required-access", "store",
-                    DirectoryFile.name,
+                    DirectoryFile.name, RegisterFile.name,
                 ] {
                     unlink("\(directory)/\(name)")
                 }

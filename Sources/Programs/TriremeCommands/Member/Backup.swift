@@ -36,6 +36,8 @@ struct BackupCommand: ParsableCommand {
     @Option(help: ArgumentHelp("Encrypt the backup with this key file, or verify an encrypted one.", valueName: "file"))
     var key: String?
     @OptionGroup var shard: ShardOption
+    @Flag(help: "Write only the registers of a cluster with shards, for collect.")
+    var registers: Bool = false
     @Option(help: ArgumentHelp("For collect: the file of the cluster that the backups are from.", valueName: "file"))
     var config: String?
     @OptionGroup var loss: AcceptedLossOptions
@@ -56,6 +58,9 @@ struct BackupCommand: ParsableCommand {
                 : words.count == 1 && replicas == 1
         else {
             throw ValidationError("name one file and --data or --at, or verify and one file")
+        }
+        guard !registers || verb == nil && shard.id == nil && words[0] != "-" else {
+            throw ValidationError("--registers writes one file for the whole cluster: name that file, and no shard")
         }
         guard (verb == "collect") == (config != nil) else {
             throw ValidationError("collect and --config belong together: give both, or neither")
@@ -90,10 +95,18 @@ struct BackupCommand: ParsableCommand {
         guard !cluster.shards.isEmpty else {
             throw CLIError("the cluster file has no shards, so one file is its whole backup: restore that")
         }
-        let set = try BackupSet(of: cluster) { try BackupSet.check(shard: $0.id, in: words[1], key: key) }
+        let registers = try RegisterBackup(in: words[1], keyFile: key).read()
+        let set = try BackupSet(of: cluster, registers: registers?.checksum) {
+            try BackupSet.check(shard: $0.id, in: words[1], key: key)
+        }
         let fault = try prove(set)
         try set.write(to: words[1])
         describe(set, fault: fault)
+        Terminal.say(
+            "registers: "
+                + (registers.map { "\($0.contents.values.count)" }
+                    ?? "none; if the cluster uses any, add their file from trireme backup --registers, and collect again without set.json")
+        )
     }
 
     /// Returns the fault that the operator has accepted.
@@ -157,6 +170,14 @@ struct BackupCommand: ParsableCommand {
         let target: BackupPlace = isStream ? .stream(STDOUT_FILENO, name: "standard output") : .file(words[0])
         let place = try target.encrypted(withKeyFile: key)
         let replica = try remote.link(otherwise: data, shard: shard.id)
+        if registers {
+            let contents = try RegisterCopier(host: replica, allowsStale: allowStale).contents()
+            guard let contents else {
+                return Terminal.say("the cluster has never used registers, so nothing was written")
+            }
+            try RegisterBackup(path: words[0], keyFile: key).write(contents)
+            return Terminal.say("registers: \(contents.values.count)")
+        }
         let copier = SnapshotCopier(allowsStale: allowStale)
         let found: BackupDescription
         do { found = try copier.copy(from: replica, to: place) } catch {

@@ -18,13 +18,17 @@ package struct BackupSet: Codable, Sendable {
         package let checksum: UInt32
     }
 
-    private static let presentFormat: String = "trireme-backup-set/1"
+    private static let plainFormat: String = "trireme-backup-set/1"
+    /// A release without registers refuses such a set, and does not silently leave them out.
+    private static let registersFormat: String = "trireme-backup-set/2"
 
     private let format: String
     package let clusterID: String
     package let shards: [Part]
     /// As the cluster file has them. A release without removals finds that the shards lack ranges, and refuses the set.
     private let removedShards: [String]?
+    /// The checksum of the file `registers`; `nil` where the cluster has never used any.
+    private let registers: UInt32?
     private var removed: [RemovedShard] { removedShards?.compactMap(RemovedShard.init) ?? [] }
 
     package static func file(ofShard shard: Int, in directory: String) -> String {
@@ -40,8 +44,10 @@ package struct BackupSet: Codable, Sendable {
     // MARK: Writing
 
     /// - Parameter backup: describes the file of a shard.
-    package init(of cluster: Configuration, backup: (Configuration.Shard) throws -> BackupDescription) throws {
-        format = Self.presentFormat
+    package init(
+        of cluster: Configuration, registers: UInt32? = nil, backup: (Configuration.Shard) throws -> BackupDescription
+    ) throws {
+        (format, self.registers) = (registers == nil ? Self.plainFormat : Self.registersFormat, registers)
         clusterID = "\(cluster.clusterID)"
         removedShards = cluster.removedShards.isEmpty ? nil : cluster.removedShards.map(\.description)
         shards = try cluster.shards.map { shard in
@@ -73,7 +79,8 @@ package struct BackupSet: Codable, Sendable {
                     + "backup collect on files that you have made one by one")
         }
         guard let set = try? JSONDecoder().decode(Self.self, from: Data(bytes)),
-            set.format == Self.presentFormat, let cluster = ClusterID(set.clusterID)
+            set.format == (set.registers == nil ? Self.plainFormat : Self.registersFormat),
+            let cluster = ClusterID(set.clusterID)
         else { throw CLIError("\(path) is damaged, or of a newer release: name another backup") }
         do {
             _ = try ShardMap(
@@ -98,6 +105,15 @@ package struct BackupSet: Codable, Sendable {
         }
     }
 
+    func readRegisters(in directory: String, key: String?) throws -> RegisterContents? {
+        guard let registers else { return nil }
+        let file = RegisterBackup(in: directory, keyFile: key)
+        guard let found = try file.read(), found.checksum == registers else {
+            throw CLIError("\(file.path) is missing, or of another backup than set.json: use the files of one backup")
+        }
+        return found.contents
+    }
+
     /// Reads the files of all shards, and refuses one that is missing, damaged, or of another set.
     package func verify(in directory: String, key: String?) throws {
         for part in shards {
@@ -117,6 +133,7 @@ package struct BackupSet: Codable, Sendable {
                 )
             }
         }
+        _ = try readRegisters(in: directory, key: key)
     }
 
     /// Refuses the file of a cluster that cannot begin with this set.
@@ -153,7 +170,9 @@ package struct BackupSet: Codable, Sendable {
 
     /// Of all files. A new cluster's clusterID ends with it, so never change how it is made.
     private var checksum: UInt32 {
-        let words = shards.flatMap { [UInt64($0.shard), $0.slot, UInt64($0.checksum)].map(\.littleEndian) }
+        let words =
+            shards.flatMap { [UInt64($0.shard), $0.slot, UInt64($0.checksum)].map(\.littleEndian) }
+            + (registers.map { [UInt64($0).littleEndian] } ?? [])
         return words.withUnsafeBytes { trm_crc32c(0, $0.baseAddress!, $0.count) }
     }
 

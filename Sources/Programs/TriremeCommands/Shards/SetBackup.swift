@@ -2,6 +2,7 @@
 import CTrireme
 import Glibc
 import Trireme
+import TriremeShards
 import TriremeStorage
 import TriremeTerminal
 
@@ -111,7 +112,16 @@ struct SetBackup {
             copies = try sources.eachShard { try copier.copy(from: $1, to: place(of: $0)) }
         }
         try pause?.end()
-        return try BackupSet(of: file) { shard in
+        let registers = RegisterBackup(in: directory, keyFile: key)
+        do {
+            if let contents = try RegisterCopier(host: host, allowsStale: copier.allowsStale).contents() {
+                try registers.write(contents)
+                Terminal.say("registers: \(contents.values.count)")
+            }
+        } catch let error as CLIError where copier.allowsStale {
+            Terminal.complain("this backup has no registers, since \(error)")
+        }
+        return try BackupSet(of: file, registers: try registers.read()?.checksum) { shard in
             guard let (host, found) = copies[shard.id] else { throw CLIError("shard \(shard.id) was not copied") }
             Terminal.say(
                 "shard \(shard.id): the state at slot \(found.slot), \(Format.grouped(found.lengthBytes)) bytes, from host \(host)"

@@ -40,6 +40,13 @@ package struct SetRestore {
         guard mkdir(data, 0o700) == 0 || errno == EEXIST else {
             throw CLIError("\(data) cannot be made (\(String(cString: strerror(errno))))")
         }
+        // A host that has run may have votes in that file.
+        if let registers = try set.readRegisters(in: directory, key: key),
+            try DirectoryFile(in: data, of: configuration.clusterID).read()?.directory == nil,
+            !RegisterFile(in: data, of: configuration.clusterID).restore(registers)
+        {
+            throw CLIError("\(data)/\(RegisterFile.name) cannot be written (\(String(cString: strerror(errno))))")
+        }
         for part in parts {
             var progress = ByteProgress()
             let place = try BackupPlace.file(BackupSet.file(ofShard: part.shard, in: directory)).encrypted(

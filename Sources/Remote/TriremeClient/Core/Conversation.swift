@@ -19,6 +19,7 @@ package final class Conversation {
     private var session: ClientSession
     private var subscriptions: Subscriptions = Subscriptions()
     private var holds: HoldRequests = HoldRequests()
+    private var registers: RegisterRequests = RegisterRequests()
     private var lockWaiters: LockWaiters
     /// The time of the last ``write(to:now:clock:)``.
     private var writtenAt: UInt64 = 0
@@ -55,7 +56,9 @@ package final class Conversation {
         claimsRanges = settings.claimsRanges
     }
 
-    package var outstanding: Int { unanswered + settled.count + shed.count + subscriptions.count + holds.count }
+    package var outstanding: Int {
+        unanswered + settled.count + shed.count + subscriptions.count + holds.count + registers.count
+    }
     /// Outstanding requests that have met a lock, in flight or between two attempts.
     package var lockWaiterCount: Int { backlogs.reduce(lockWaiters.count) { $0 + $1.repeatedCount } }
     package func hasRequest(inRange isMeant: (Int) -> Bool) -> Bool {
@@ -120,6 +123,13 @@ package final class Conversation {
     }
 
     func add(_ request: HoldRequest, tag: UInt64) { holds.add(request, tag: tag) }
+    func add(registerCall bytes: [UInt8], tag: UInt64) throws(TriremeError) {
+        guard registers.count < capacity else { throw .clientIsFull }
+        registers.add(bytes, tag: tag)
+    }
+    private func giveUpUnsentRegisterCalls(_ error: TriremeError, where isMeant: (UInt64) -> Bool = { _ in true }) {
+        for tag in registers.removeUnsent(where: isMeant) { settled.append((tag, .refused(error))) }
+    }
     private func giveUpHolds(_ error: TriremeError, where isMeant: (UInt64) -> Bool = { _ in true }) {
         while let tag = holds.removeOldest(where: isMeant) { settled.append((tag, .refused(error))) }
     }
@@ -142,6 +152,7 @@ package final class Conversation {
         retryLocked(dueAt: now)
         subscriptions.write(to: output)
         if takesHolds { holds.write(to: output) } else { giveUpHolds(.noRemoteHolds) }
+        registers.write(to: output)
         // The queues take turns, so that a full one starves no other.
         var emptyQueues = 0
         while emptyQueues < backlogs.count, output.count < Self.outputBytes {
@@ -183,6 +194,7 @@ package final class Conversation {
         retryLocked(dueAt: .max)
         subscriptions.disconnect()
         holds.disconnect()
+        for tag in registers.removeInFlight() { settled.append((tag, .unknown(.registerHostIsGone))) }
         session.disconnect(at: now)
         unread = nil
         reviewReads(fatal: fatal)
@@ -191,7 +203,10 @@ package final class Conversation {
     /// Keeps a read that has ended one replica from ending the next one ◆.
     /// Call it while no read is in flight.
     package func reviewReads(fatal: [FatalRead] = []) {
-        if let isAbandoned { giveUpHolds(.clientIsClosed, where: isAbandoned) }
+        if let isAbandoned {
+            giveUpHolds(.clientIsClosed, where: isAbandoned)
+            giveUpUnsentRegisterCalls(.clientIsClosed, where: isAbandoned)
+        }
         for queue in Self.queues
         where queue.isRead && (!fatal.isEmpty || isAbandoned != nil || backlogs[queue.index].hasAbandoned) {
             backlogs[queue.index].review { tag, bytes, _, isMarked, terms in
@@ -254,6 +269,10 @@ package final class Conversation {
             body(
                 tag, failure.map(RawOutcome.refused) ?? .reply(UnsafeRawBufferPointer(start: nil, count: 0)),
                 CommandPosition(cluster: cluster, slot: 0, index: 0))
+            return 1
+        case .registerReply(let tag, let bytes):
+            guard registers.noteReply(tag: tag) else { throw Malformed("an outcome has no request") }
+            body(tag, .reply(bytes), CommandPosition(cluster: cluster, slot: 0, index: 0))
             return 1
         case .subscribed(let id, let position): subscriptions.begin(id, after: position)
         case .passed(let id, let time): return subscriptions.pass(id, time: time) ? 1 : 0
@@ -401,6 +420,7 @@ package final class Conversation {
     package func giveUpAll(_ error: TriremeError) {
         for queue in Self.queues { giveUp(queue, error) }
         giveUpHolds(error)
+        giveUpUnsentRegisterCalls(error)
         for tag in subscriptions.tags { unsubscribe(tag: tag, as: .refused(error)) }
     }
 

@@ -5,18 +5,27 @@ package final class ServiceRouter<Service: ShardedService>: Sendable {
 
     package let coder: ServiceCoder<Service>
     package let coordinator: Coordinator
-    private let router: ShardRouter
+    /// Where commuting commands go. It never changes, since a retry has to find its session in the shard of its first attempt ◆.
+    package let home: Int?
+    let router: ShardRouter
     private let usage: UsageCounter?
+    private let shares: ShareRules<Service>? = .declared
 
-    package init(_ router: ShardRouter, _ coder: ServiceCoder<Service>, usage: UsageCounter? = nil) {
-        (self.router, self.coder, self.usage) = (router, coder, usage)
+    package init(_ router: ShardRouter, _ coder: ServiceCoder<Service>, home: Int? = nil, usage: UsageCounter? = nil) {
+        (self.router, self.coder, self.home, self.usage) = (router, coder, home, usage)
         coordinator = Coordinator(router, coder.wires.steps)
     }
 
     package func submit(_ command: Service.Command, deadline: Deadline?, timeout: Duration?) async throws(TriremeError)
         -> (reply: Service.Reply, position: CommandPosition)
     {
-        let (bytes, key) = (coder.wires.command.encode(command), Service.key(of: command))
+        let bytes = coder.wires.command.encode(command)
+        if let home, shares?.commutes(command) == true {
+            return try await coder.reply(to: bytes) { () throws(TriremeError) in
+                try await router.link(to: home).submit(bytes, deadline: deadline, timeout: timeout)
+            }
+        }
+        let key = Service.key(of: command)
         let range = key.range
         usage?.note(range)
         return try await coder.reply(to: bytes) { () throws(TriremeError) in
@@ -29,6 +38,11 @@ package final class ServiceRouter<Service: ShardedService>: Sendable {
     package func query(_ query: Service.Query, _ strength: ReadStrength, timeout: Duration?) async throws(TriremeError)
         -> (answer: Service.Answer, position: CommandPosition)
     {
+        guard shares?.readsShare(query) != true else {
+            throw TriremeError(
+                .invalidArgument,
+                "the query reads a share, and one shard has only a part of the answer: ask it with view")
+        }
         let (bytes, key) = (coder.wires.query.encode(query), Service.key(ofQuery: query))
         let range = key.range
         usage?.note(range)

@@ -51,7 +51,9 @@ final class Connector {
 
     init(_ settings: RemoteSettings, _ conversation: Conversation, wantsMap: Bool) throws(TriremeError) {
         route = Route(seeds: try settings.checkedAddresses(), guides: settings.guides, salt: .random(in: .min ... .max))
-        purpose = wantsMap ? .map : settings.cluster.map(Purpose.cluster) ?? .anyCluster
+        purpose =
+            wantsMap
+            ? .map : settings.wantsRegisters ? .registers : settings.cluster.map(Purpose.cluster) ?? .anyCluster
         schemas = settings.schema.map { SchemaCheck(own: $0) }
         (makeTLS, bell) = (try settings.tlsSessions(), try Bell())
         (self.settings, self.conversation, cluster) = (settings, conversation, settings.cluster)

@@ -73,6 +73,10 @@ final class Link {
             guard !claimsRanges || version >= ClientProtocol.schemaVersion else {
                 return .goodbye(TriremeError(.unavailable, "it runs an earlier release, which has no schema"))
             }
+            guard hello.purpose != .registers || version >= ClientProtocol.sitesVersion else {
+                return .goodbye(
+                    TriremeError(.unsupportedVersion, "it runs an earlier release, which has no registers: upgrade it"))
+            }
             // The secret goes only to a replica, and not in plaintext to one that has asked for TLS.
             self.version = version
             ClientMessage.hello(

@@ -17,12 +17,17 @@ final class Call: Sendable {
     let strength: ReadStrength?
     /// In the place of a command.
     let hold: HoldRequest?
+    /// Its bytes are a `RegisterCall`.
+    let isOfRegister: Bool
     /// When its task waits no longer, on the monotonic clock.
     let timesOutAt: UInt64
     private let state: Mutex<State> = Mutex(State())
 
-    init(_ bytes: [UInt8], deadline: Deadline?, strength: ReadStrength?, hold: HoldRequest? = nil, timeout: Duration?) {
-        self.hold = hold
+    init(
+        _ bytes: [UInt8], deadline: Deadline?, strength: ReadStrength?, hold: HoldRequest? = nil,
+        isOfRegister: Bool = false, timeout: Duration?
+    ) {
+        (self.hold, self.isOfRegister) = (hold, isOfRegister)
         (self.bytes, self.deadline, self.strength) = (bytes, deadline, strength)
         timesOutAt = timeout.map { monotonicNanoseconds() + $0.wholeNanoseconds } ?? .max
     }

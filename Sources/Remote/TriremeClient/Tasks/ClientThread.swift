@@ -145,7 +145,9 @@ final class ClientThread: @unchecked Sendable {
             do {
                 try call.submit { () throws(TriremeError) in
                     let bytes = call.bytes
-                    if let strength = call.strength {
+                    if call.isOfRegister {
+                        try client.submit(registerCall: bytes, tag: nextTag)
+                    } else if let strength = call.strength {
                         try client.submitRead(bytes.span.bytes, strength, tag: nextTag)
                     } else if let hold = call.hold {
                         try client.submit(hold, tag: nextTag)

@@ -7,6 +7,7 @@ enum Duty: Hashable, Sendable {
     /// Tell it what this host's cluster file has added.
     case takeAdditions
     case tidy
+    case tendRegisters
     case start(shard: Int)
     case endFounding(shard: Int)
     case discard(shard: Int)

@@ -75,6 +75,7 @@ final class Roster: Sendable {
         }.map { .discard(shard: $0) }
         guard !directory.hasRemoved(host: id) else { return duties }
         duties += [.takeAdditions] + (records.hosts[id] == nil ? [] : [.enrol])
+        if RegisterDuty(base).isDue(in: directory) { duties.append(.tendRegisters) }
         for shard in directory.shards(of: id) {
             if local[shard] == nil, file.shard(shard)?.seat(of: id) != nil, base.intent(for: shard) != nil {
                 duties.append(.start(shard: shard))

@@ -14,6 +14,7 @@ extension Steward {
             case .removeShard(let id): directory.layout.shard(id)?.id
             default: nil
             }
+        if hasShares { try Self.checkKeepsShares(change, in: directory.layout) }
         if let concerned { _ = try? await coordinator?.rounds.learnRanges(of: concerned, timeout: .seconds(2)) }
         var numbers = base.network.addresses.numbers
         if case .addHost(let name, _, _) = change.kind, HostName.isValid(name) {
@@ -41,6 +42,26 @@ extension Steward {
         }
         await catchUp()
         return decided
+    }
+
+    private static func checkKeepsShares(_ change: ClusterChange, in layout: Configuration) throws(TriremeError) {
+        var leaving: [Int] = []
+        switch change.kind {
+        case .removeShard(let id): leaving = [id]
+        case .giveUpShards(let ids): leaving = ids
+        case .addHost(_, _, let site)
+        where !layout.members.contains { $0.site == site && layout.homeShard(ofHost: $0.id) != nil }:
+            throw TriremeError(
+                .invalidArgument,
+                "each host of this service needs a site with a home shard: give the new one the site of the nearest host"
+            )
+        default: break
+        }
+        guard let id = leaving.first(where: { layout.shard($0)?.ranges.isEmpty == false }) else { return }
+        throw TriremeError(
+            .invalidArgument,
+            "shard \(id) holds a share of the commuting commands, which its removal would lose: drain its hosts instead, or restore the cluster if the shard is lost"
+        )
     }
 
     private func giveUp(_ ids: [Int], _ plan: ClusterChange.Plan, in directory: Directory, isDryRun: Bool)
@@ -109,6 +130,8 @@ extension Steward {
             let left = Set(directory.shards(of: id) + records.replacements.filter { $0.losing == id }.map(\.shard))
                 .sorted()
             guard let first = left.first else {
+                // ◆ The operator may switch a drained host off.
+                if records.registers?.quorum.hosts.contains(id) == true { return "host \(id) hands its registers over" }
                 return leaves ? "host \(id) hands its part in the directory over" : nil
             }
             let isPlanned =
@@ -167,7 +190,13 @@ extension Steward {
     }
 
     /// Makes this host the directory's only keeper, which then chooses others. Returns the version that it has gone on from.
-    package func recover() async throws(TriremeError) -> Int { try await base.proposer.recover().changeCount - 1 }
+    package func recover() async throws(TriremeError) -> Int {
+        do { return try await base.proposer.recover().changeCount - 1 } catch {
+            let known = base.store.directory?.changeCount ?? 0
+            guard error.code == .invalidArgument, try await RegisterDuty(base).recoverAlone() else { throw error }
+            return known
+        }
+    }
 
     /// `nil` while the cluster has no directory.
     package var status: ClusterStatus? { base.store.directory.map { ClusterStatus($0, health: base.network.health) } }

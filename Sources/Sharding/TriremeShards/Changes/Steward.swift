@@ -37,6 +37,8 @@ package final class Steward: Sendable {
     let links: HostLinks
     /// `nil` for a service whose ranges never move.
     let coordinator: Coordinator?
+    /// Whether the service is a `CommutingService`.
+    let hasShares: Bool
     let moves: RunningMoves
     let logger: Logger
     private let roster: Roster
@@ -49,7 +51,10 @@ package final class Steward: Sendable {
     }()
     private var local: ShardSupervisor { base.supervisor }
 
-    package init(_ base: HostBase, _ links: HostLinks, moves coordinator: Coordinator?, logger: Logger) {
+    package init(
+        _ base: HostBase, _ links: HostLinks, moves coordinator: Coordinator?, hasShares: Bool = false, logger: Logger
+    ) {
+        self.hasShares = hasShares
         (self.base, self.links, self.coordinator, self.logger) = (base, links, coordinator, logger)
         (roster, moves, newShards) = (Roster(base), RunningMoves(base), NewShards(links, hasFeeds: links.schema != nil))
     }
@@ -61,11 +66,13 @@ package final class Steward: Sendable {
         if let contradiction = base.store.directory?.contradiction(in: base.store.file) {
             logger.warning("directory: \(contradiction)")
         }
-        base.store.whenChanged { [network = base.network, sink = bell.sink] in
+        base.store.whenChanged { [network = base.network, weak registers = base.registers, sink = bell.sink] in
             network.announce(version: $0.version)
+            registers?.follow($0)
             sink.yield()
         }
         base.network.announce(version: base.store.directory?.version ?? 0)
+        base.store.directory.map(base.registers.follow)
         base.network.answer(.progress) { [weak self] question, reply in
             reply(Array((self?.note(onShard: Int(String(decoding: question, as: UTF8.self)) ?? -1) ?? "").utf8))
         }
@@ -230,6 +237,7 @@ package final class Steward: Sendable {
             }
             state.withLock { _ = $0.done.insert(duty) }
         case .tidy: try await proposer.change(onlyTidies: true) { _ in }
+        case .tendRegisters: try await RegisterDuty(base).perform(in: directory)
         case .start(let shard):
             let file = links.configuration
             let plan = try await awayFromTasks { [base] in

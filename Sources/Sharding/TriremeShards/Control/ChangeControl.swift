@@ -17,6 +17,13 @@ struct ChangeControl: Sendable {
                 [$0.name, $0.cancellation.words, $0.summary]
             }.joined(separator: "\t")
         case "recover-directory": return "\(try blocking { try await steward.recover() })"
+        case "registers":
+            let allowsStale = words.last == "stale"
+            let contents = try blocking {
+                try await RegisterDuty(steward.base).contentsForBackup(allowsStale: allowsStale)
+            }
+            return contents.map { $0.bytes.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined() }
+                ?? "none"
         case "plan-change", "begin-change":
             let (change, isDryRun) = (try ClusterChange(words: words.dropFirst()), words[0] == "plan-change")
             let plan = try blocking { try await steward.begin(change, isDryRun: isDryRun) }

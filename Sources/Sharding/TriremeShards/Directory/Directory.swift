@@ -1,13 +1,7 @@
 // What a cluster knows of its own hosts, shards and running changes (PROTOCOL §22). Replicated state, and pure.
 
 package struct Directory: Sendable, Equatable {
-    /// One data directory of one host. A host that has lost its directory is another incarnation, and has none of that one's votes ◆.
-    package struct Incarnation: Sendable, Hashable {
-        package let host: Int
-        package let number: UInt64
-
-        package init(host: Int, number: UInt64) { (self.host, self.number) = (host, number) }
-    }
+    package typealias Incarnation = Keeper
     package struct Host: Sendable, Equatable {
         package enum Stage: Sendable { case active, draining, leaving }
 
@@ -48,7 +42,7 @@ package struct Directory: Sendable, Equatable {
         var summary: String { "the ranges \(ranges.brief) are moving to shard \(target)" }
     }
     /// All but the layout. Files and messages have it, so only add fields, as docs/coding/changes.md says.
-    package struct Records: Sendable, Equatable {
+    package struct Records: Sendable, Equatable, Evolving {
         /// The low 32 bits count the changes. The others rise with a recovery, and name its host.
         package var version: UInt64 = 0
         /// Those that decide the next version ◆.
@@ -63,6 +57,10 @@ package struct Directory: Sendable, Equatable {
         package var replacements: [Replacement] = []
         package var removals: [Int: Removal] = [:]
         package var moves: [Move] = []
+        /// `nil` until the cluster uses registers. From then on an earlier release cannot read the directory, so it cannot drop this ◆.
+        package var registers: RegisterKeepers?
+
+        package static var edits: [TypeEdit] { [.added("registers")] }
     }
 
     /// Only its hosts and shards count.
@@ -170,8 +168,12 @@ package struct Directory: Sendable, Equatable {
             records.founders[shard] = left.isEmpty ? nil : left
         }
         records.keepers = choice.keepers(of: self)
-        // A host that leaves is not needed to find out what its last version was.
-        let keepers = Set((former + records.keepers).map(\.host))
+        if let next = choice.nextRegisterKeepers(of: self) {
+            let epoch = version + 1
+            records.registers?.beginSweep(to: next, epoch: epoch)
+        }
+        // A host that leaves is not needed to find out what its last version was, and has handed its registers over ◆.
+        let keepers = Set((former + records.keepers).map(\.host) + (records.registers?.quorum.hosts ?? []))
         for host in layout.members
         where records.hosts[host.id]?.stage == .leaving && !keepers.contains(host.id) && shards(of: host.id).isEmpty
             && !records.replacements.contains(where: { $0.arriving == host.id })

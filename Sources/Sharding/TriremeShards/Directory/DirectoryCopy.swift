@@ -33,17 +33,13 @@ package struct DirectoryBallot: Sendable, Comparable {
     package static func < (a: Self, b: Self) -> Bool { (a.round, a.salt) < (b.round, b.salt) }
 }
 
-package struct DirectoryVote: Sendable, Equatable {
-    let ballot: DirectoryBallot
-    let directory: Directory
-}
+package typealias DirectoryVote = PaxosVote<DirectoryBallot, Directory>
 
 /// Each version is one instance of Paxos, and this is its acceptor. Store it before its answer leaves ◆.
 package struct DirectoryCopy: Sendable, Equatable {
     package let incarnation: UInt64
     package private(set) var directory: Directory?
-    private var promised: DirectoryBallot?
-    private var vote: DirectoryVote?
+    private var acceptor: PaxosAcceptor<DirectoryBallot, Directory> = PaxosAcceptor()
 
     package init(incarnation: UInt64) { self.incarnation = incarnation }
 
@@ -51,7 +47,7 @@ package struct DirectoryCopy: Sendable, Equatable {
 
     /// Takes a version that is decided.
     package mutating func learn(_ decided: Directory) {
-        if decided.version > version { (directory, promised, vote) = (decided, nil, nil) }
+        if decided.version > version { (directory, acceptor) = (decided, PaxosAcceptor()) }
     }
 
     package mutating func answer(_ question: DirectoryQuestion) -> DirectoryAnswer {
@@ -62,22 +58,17 @@ package struct DirectoryCopy: Sendable, Equatable {
         case .fetch(let known): return refusal(after: known) ?? .upToDate
         case .survey: return refusal(after: 0) ?? .upToDate
         case .prepare(let base, let ballot):
-            return refusal(after: base) ?? promise(ballot) ?? .promise(incarnation: incarnation, vote)
+            if let refusal = refusal(after: base) { return refusal }
+            return acceptor.promise(ballot).map(DirectoryAnswer.outbid)
+                ?? .promise(incarnation: incarnation, acceptor.vote)
         case .accept(let base, let ballot, let proposed):
-            if let refusal = refusal(after: base) ?? promise(ballot) { return refusal }
-            vote = DirectoryVote(ballot: ballot, directory: proposed)
-            return .accepted(incarnation: incarnation)
+            if let refusal = refusal(after: base) { return refusal }
+            return acceptor.accept(ballot, proposed).map(DirectoryAnswer.outbid) ?? .accepted(incarnation: incarnation)
         }
     }
 
     /// A host votes only on the version after its own ◆.
     private func refusal(after base: UInt64) -> DirectoryAnswer? {
         version > base ? directory.map(DirectoryAnswer.newer) : version < base ? .behind : nil
-    }
-    /// Returns the refusal of a low ballot.
-    private mutating func promise(_ ballot: DirectoryBallot) -> DirectoryAnswer? {
-        if let promised, promised > ballot { return .outbid(promised) }
-        promised = ballot
-        return nil
     }
 }

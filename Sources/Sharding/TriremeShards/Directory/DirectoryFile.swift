@@ -22,11 +22,9 @@ package struct DirectoryFile: Sendable {
 
     /// `nil` where the host has none of this cluster. A damaged one counts as lost, which is safe: the host becomes another incarnation.
     package func read() throws(TriremeError) -> DirectoryCopy? {
-        guard let bytes = try SmallFile(path: path).read(), bytes.count > 4,
-            Self.sum(bytes.dropLast(4)).elementsEqual(bytes.suffix(4))
-        else { return nil }
+        guard let bytes = try SmallFile(path: path).read().flatMap(Self.checked) else { return nil }
         guard bytes.starts(with: Self.heading),
-            let contents = try? Self.copies.decode(Array(bytes.dropLast(4).dropFirst(Self.heading.count)))
+            let contents = try? Self.copies.decode(Array(bytes.dropFirst(Self.heading.count)))
         else { throw TriremeError(.unsupportedVersion, "\(path) is of a newer release: start that one") }
         return contents.cluster == "\(cluster)" ? contents.copy : nil
     }
@@ -34,7 +32,7 @@ package struct DirectoryFile: Sendable {
     /// Returns whether it is durable.
     package func write(_ copy: DirectoryCopy) -> Bool {
         let bytes = Self.heading + Self.copies.encode(Contents(cluster: "\(cluster)", copy: copy))
-        return SmallFile(path: path).write(bytes + Self.sum(bytes[...]))
+        return SmallFile(path: path).write(Self.summed(bytes))
     }
 
     /// Gives a host that has no copy its first one. Returns whether it has one then.
@@ -44,7 +42,13 @@ package struct DirectoryFile: Sendable {
         return (try? read()) != nil || write(copy)
     }
 
-    private static func sum(_ bytes: ArraySlice<UInt8>) -> [UInt8] {
-        withUnsafeBytes(of: trm_crc32c(0, Array(bytes), bytes.count).littleEndian, Array.init)
+    /// Appends a checksum.
+    static func summed(_ bytes: [UInt8]) -> [UInt8] {
+        bytes + withUnsafeBytes(of: trm_crc32c(0, bytes, bytes.count).littleEndian, Array.init)
+    }
+    /// Takes the checksum off; `nil` where it does not match.
+    static func checked(_ bytes: [UInt8]) -> [UInt8]? {
+        let text = Array(bytes.dropLast(4))
+        return !text.isEmpty && summed(text) == bytes ? text : nil
     }
 }

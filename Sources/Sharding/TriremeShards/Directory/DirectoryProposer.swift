@@ -133,6 +133,8 @@ final class DirectoryProposer: Sendable {
         next.records.hosts[host]?.incarnation = store.incarnation
         next.records.keepers = [.init(host: host, number: store.incarnation)]
         next.records.version = (next.version >> 44 + 1) << 44 | UInt64(host) << 32 | UInt64(next.changeCount + 1)
+        let (me, epoch) = (next.records.keepers[0], next.version)
+        next.records.registers?.beginGathering(at: me, epoch: epoch)
         await store.learn(next)
         return next
     }
@@ -195,7 +197,7 @@ final class DirectoryProposer: Sendable {
     /// Returns a version after `base`, whoever has proposed it.
     private func decide(_ proposal: inout DirectoryProposal, after base: Directory?) async -> Directory? {
         phases: while true {
-            for await (other, answer) in ask(proposal.voters.map(\.host), proposal.question, after: base) {
+            for await (other, answer) in ask(proposal.voters, proposal.question, after: base) {
                 switch proposal.note(answer, from: other) {
                 case .wait: continue
                 case .proceed: continue phases

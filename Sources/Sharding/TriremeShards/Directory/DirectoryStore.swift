@@ -22,16 +22,24 @@ final class DirectoryStore: Sendable {
     private let queue: DispatchQueue = DispatchQueue(label: "trireme-directory")
     private let state: Mutex<State>
 
+    /// Whether the host was a keeper of registers, and has lost their file.
+    let hasLostRegisters: Bool
+
     /// Call it with the data directory locked.
-    init(in dataDirectory: String, _ file: Configuration) throws(TriremeError) {
+    ///
+    /// - Parameter registersOf: the incarnation whose registers the host has found.
+    init(in dataDirectory: String, _ file: Configuration, registersOf: UInt64?) throws(TriremeError) {
         stored = DirectoryFile(in: dataDirectory, of: file.clusterID)
         let found = try stored.read()
-        state = Mutex(
-            State(
-                copy: found ?? DirectoryCopy(incarnation: .random(in: .min ... .max)), file: file,
-                isStored: found != nil))
+        var copy = DirectoryCopy(incarnation: .random(in: .min ... .max))
+        // ◆ A host that may have lost votes on registers becomes another incarnation.
+        let keepers = registersOf == found?.incarnation ? nil : found?.directory?.records.registers
+        if let found, keepers == nil { copy = found } else if let known = found?.directory { copy.learn(known) }
+        hasLostRegisters = keepers?.present.contains { $0.number == found?.incarnation } == true
+        state = Mutex(State(copy: copy, file: file, isStored: copy.incarnation == found?.incarnation))
     }
 
+    var hasStoredRegisters: Bool { state.withLock { $0.isStored && $0.copy.directory?.records.registers != nil } }
     var directory: Directory? { state.withLock { $0.copy.directory } }
     var incarnation: UInt64 { state.withLock { $0.copy.incarnation } }
     /// The cluster file, as the host has last read it.

@@ -10,13 +10,28 @@ package struct KeeperChoice: Sendable {
 
     package init(silent: Set<Int> = [], lost: Set<Int> = []) { (self.silent, self.lost) = (silent, lost) }
 
-    /// An odd number, from as many sites as possible. The present keepers stay where they can.
-    func keepers(of directory: Directory) -> [Directory.Incarnation] {
-        // A host stays a keeper while it is drained, so that the drain survives the death of another.
-        var candidates = directory.records.hosts.compactMap { id, host in
+    /// A host stays a keeper while it is drained, so that the drain survives the death of another.
+    private func candidates(in directory: Directory) -> [Directory.Incarnation] {
+        directory.records.hosts.compactMap { id, host in
             host.stage == .active || !directory.shards(of: id).isEmpty
                 ? host.incarnation.map { Directory.Incarnation(host: id, number: $0) } : nil
         }
+    }
+
+    /// Where the registers should move; `nil` where they stay. They follow the directory's keepers, but not from five to three
+    /// after one death: three survive no more deaths than the four that are left, and the move would delay every site.
+    func nextRegisterKeepers(of directory: Directory) -> [Keeper]? {
+        guard let registers = directory.records.registers, !registers.isGathering else { return nil }
+        let (wanted, target) = (directory.records.keepers, registers.next.isEmpty ? registers.present : registers.next)
+        let mayStay =
+            Set(wanted).isSubset(of: target) && Set(target).isSubset(of: candidates(in: directory))
+            && target.count { silent.contains($0.host) } <= 1
+        return wanted == target || mayStay ? nil : wanted
+    }
+
+    /// An odd number, from as many sites as possible. The present keepers stay where they can.
+    func keepers(of directory: Directory) -> [Directory.Incarnation] {
+        var candidates = candidates(in: directory)
         let usable = candidates.count { !lost.contains($0.host) }
         let wanted = min(Self.most, max(usable, min(3, candidates.count)))
         let sites = Dictionary(directory.layout.members.map { ($0.id, $0.site) }) { first, _ in first }

@@ -12,6 +12,11 @@ struct GossipSocket: Sendable {
         // A machine tells at once that a host's process has ended.
         var on: Int32 = 1
         setsockopt(descriptor, Int32(IPPROTO_IP), IP_RECVERR, &on, 4)
+        // A burst of calls of registers must not push the gossip out. The kernel may grant less.
+        var bufferBytes: Int32 = 4 << 20
+        if setsockopt(descriptor, SOL_SOCKET, SO_RCVBUFFORCE, &bufferBytes, 4) != 0 {
+            setsockopt(descriptor, SOL_SOCKET, SO_RCVBUF, &bufferBytes, 4)
+        }
         guard IPAddress(v4: place.address).withSocketAddress(port: place.port, { bind(descriptor, $0, $1) }) == 0 else {
             let reason = String(cString: strerror(errno))
             close(descriptor)

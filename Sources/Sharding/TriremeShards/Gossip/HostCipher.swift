@@ -76,16 +76,8 @@ package final class HostCipher: Sendable {
             let (secrets, key) = (secrets.withLock { $0 }, Cryptography.randomBytes(Secret.byteCount))
             let header =
                 [Form.encrypted.rawValue, UInt8(secrets.count)] + Cryptography.randomBytes(Self.headerBytes - 2)
-            func lock(_ bytes: [UInt8], with secret: Secret) -> [UInt8] {
-                var text = bytes + [UInt8](repeating: 0, count: Cryptography.tagBytes)
-                text.withUnsafeMutableBytes {
-                    secret.key(salt: header, purpose: Self.purpose).encrypt(
-                        $0, nonce: 0, open: .init(start: nil, count: 0))
-                }
-                return text
-            }
-            return header + secrets.flatMap { lock(key, with: $0) }
-                + lock(message, with: Secret(number: 1, cipher: .chaCha, bytes: key))
+            return header + secrets.flatMap { $0.encrypted(key, salt: header, purpose: Self.purpose) }
+                + Secret(number: 1, cipher: .chaCha, bytes: key).encrypted(message, salt: header, purpose: Self.purpose)
         }
 
         private func decrypt(_ datagram: [UInt8]) -> [UInt8]? {
@@ -95,12 +87,7 @@ package final class HostCipher: Sendable {
             )
             guard end < datagram.count else { return nil }
             func unlock(_ bytes: ArraySlice<UInt8>, with secret: Secret) -> [UInt8]? {
-                var text = Array(bytes)
-                let isWhole = text.withUnsafeMutableBytes {
-                    secret.key(salt: header, purpose: Self.purpose).decrypt(
-                        $0, nonce: 0, open: .init(start: nil, count: 0))
-                }
-                return isWhole ? text.dropLast(Cryptography.tagBytes) : nil
+                secret.decrypted(bytes, salt: header, purpose: Self.purpose)
             }
             for secret in secrets.withLock({ $0 }) {
                 for start in stride(from: Self.headerBytes, to: end, by: Self.envelopeBytes) {
@@ -120,3 +107,23 @@ package final class HostCipher: Sendable {
         private func decrypt(_ datagram: [UInt8]) -> [UInt8]? { nil }
     #endif
 }
+
+#if Encryption
+    /// For one message under each salt.
+    extension Secret {
+        func encrypted(_ bytes: [UInt8], salt: [UInt8], purpose: String) -> [UInt8] {
+            var text = bytes + [UInt8](repeating: 0, count: Cryptography.tagBytes)
+            text.withUnsafeMutableBytes {
+                key(salt: salt, purpose: purpose).encrypt($0, nonce: 0, open: .init(start: nil, count: 0))
+            }
+            return text
+        }
+        func decrypted(_ bytes: ArraySlice<UInt8>, salt: [UInt8], purpose: String) -> [UInt8]? {
+            var text = Array(bytes)
+            let isWhole = text.withUnsafeMutableBytes {
+                key(salt: salt, purpose: purpose).decrypt($0, nonce: 0, open: .init(start: nil, count: 0))
+            }
+            return isWhole ? text.dropLast(Cryptography.tagBytes) : nil
+        }
+    }
+#endif

@@ -5,7 +5,7 @@ import Synchronization
 import TriremeClientProtocol
 
 package final class HostNetwork: Sendable {
-    package enum Topic: UInt8, Sendable { case directory, progress, redis, clients, moves }
+    package enum Topic: UInt8, Sendable { case directory, progress, redis, clients, moves, registers }
     /// It must not block, and may reply later. A question may come more than once.
     package typealias Answerer = @Sendable (_ question: [UInt8], _ reply: @escaping @Sendable ([UInt8]) -> Void) -> Void
 
@@ -146,6 +146,15 @@ package final class HostNetwork: Sendable {
         await withCheckedContinuation { caller in
             ask(host, topic, bytes, timeout: timeout) { caller.resume(returning: $0) }
         }
+    }
+
+    /// Sends a message once, and expects no answer. This host's own answerer gets it at once.
+    func tell(_ hosts: [Int], _ topic: Topic, _ bytes: [UInt8]) {
+        let own = state.withLock { state in
+            for host in hosts where host != me { send(.question(0, topic: topic.rawValue, bytes), to: host, &state) }
+            return hosts.contains(me) ? state.answerers[topic] : nil
+        }
+        own?(bytes) { _ in }
     }
 
     /// Asks those of the hosts that may be alive, side by side. A host of an earlier release is silent on a topic that it lacks.

@@ -10,6 +10,8 @@ package struct Registers: Equatable, Sendable {
         case read
         case write(UInt64)
         case add(UInt64)
+        /// Only ``RegisterRun`` draws it.
+        case compare(UInt64, set: UInt64)
     }
     /// The register that a command is about, and what it does to it.
     package static func meaning(of command: UInt64) -> (register: Int, operation: Operation) {
@@ -23,12 +25,13 @@ package struct Registers: Equatable, Sendable {
             }
         return (Int(word >> 16 & UInt64(Self.count - 1)), operation)
     }
-    /// One register's new value and the output: what a read sees, what a write replaces, what an addition makes.
+    /// One register's new value and the output: what a read or a comparison sees, what a write replaces, what an addition makes.
     package static func apply(_ operation: Operation, to value: UInt64) -> (value: UInt64, output: UInt64) {
         switch operation {
         case .read: (value, value)
         case .write(let new): (new, value)
         case .add(let more): (value &+ more, value &+ more)
+        case .compare(let expected, let new): (value == expected ? new : value, value)
         }
     }
     package mutating func execute(_ command: UInt64) -> UInt64 {

@@ -1,6 +1,6 @@
-// Views that fold the states of several shards, each of which one site writes (docs/coding/sites.md).
+// Views that fold the states of several shards, each of which one site writes (docs/coding/home-shards.md).
 
-/// What ``ServiceHost/view(_:of:atLeast:timeout:into:_:)`` has found.
+/// What a view has found.
 public struct ShardView<Value> {
     /// The folded answers.
     public let value: Value
@@ -9,19 +9,11 @@ public struct ShardView<Value> {
 }
 extension ShardView: Sendable where Value: Sendable {}
 
-extension ServiceHost {
-    /// Asks several shards the same query, and folds their answers. A shard with a replica on this host answers without the network.
-    ///
-    /// The answers may be stale, and belong to no common moment. So the fold should converge, as that of a CRDT does.
-    ///
-    /// - Parameters:
-    ///   - shards: `nil` for all.
-    ///   - positions: those of an earlier view or of own commands. The view then shows at least as much.
-    ///   - fold: gets each shard's answer once, in the order of the shards' numbers.
-    /// - Throws: the error of a shard that does not answer; `invalidArgument` for a `MovableService`.
-    public func view<Value>(
-        _ query: Service.Query, of shards: [Int]? = nil, atLeast positions: [Int: CommandPosition] = [:],
-        timeout: Duration = .seconds(10), into initial: Value,
+extension ServiceRouter {
+    /// - Parameter advice: what to add to the error of a shard.
+    package func view<Value>(
+        _ query: Service.Query, of shards: [Int]?, atLeast positions: [Int: CommandPosition], _ least: ReadStrength,
+        timeout: Duration, advice: (_ shard: Int) -> String = { _ in "" }, into initial: Value,
         _ fold: (inout Value, _ shard: Int, Service.Answer) -> Void
     ) async throws(TriremeError) -> ShardView<Value> {
         // ◆ A view would count a range twice or not at all while it moves.
@@ -31,14 +23,18 @@ extension ServiceHost {
                 "\(Service.self) is a MovableService, and a view needs shards whose ranges never move: remove that conformance"
             )
         }
+        guard least.position == nil else {
+            throw TriremeError(
+                .invalidArgument, "a view's strength is .local or .linearizable: give its positions in atLeast")
+        }
         // ◆ An earlier view may have come from a host that knows more shards.
-        let wanted = shards ?? raw.map.shards.map(\.id) + positions.keys.filter { !raw.router.atlas.wasRemoved($0) }
+        let wanted = shards ?? router.map.shards.map(\.id) + positions.keys.filter { !router.atlas.wasRemoved($0) }
         let asked = Set(wanted).sorted()
         let bytes = coder.wires.query.encode(query)
         let replies = await withTaskGroup(of: (Int, Result<ShardLink.Reply, TriremeError>).self) {
-            [router = raw.router] group in
+            [router] group in
             for shard in asked {
-                let strength = positions[shard].map(ReadStrength.atLeast) ?? .local
+                let strength = least == .local ? positions[shard].map(ReadStrength.atLeast) ?? .local : least
                 group.addTask {
                     do throws(TriremeError) {
                         return (
@@ -59,8 +55,7 @@ extension ServiceHost {
                 reached[shard] = position
             } catch {
                 let named = error.naming(shard)
-                guard raw.replicas[shard] == nil, raw.map[shard] != nil else { throw named }
-                throw TriremeError(named.code, "\(named.message); this host runs no learner of it", cause: named.cause)
+                throw TriremeError(named.code, named.message + advice(shard), cause: named.cause)
             }
         }
         return ShardView(value: value, positions: reached)

@@ -1,0 +1,12 @@
+// swift-tools-version: 6.2
+import PackageDescription
+
+let package = Package(
+    name: "leader",
+    dependencies: [
+        .package(name: "trireme", path: "../..", traits: [])
+    ],
+    targets: [
+        .executableTarget(name: "leader", dependencies: [.product(name: "TriremeShards", package: "trireme")])
+    ]
+)

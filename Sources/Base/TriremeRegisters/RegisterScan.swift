@@ -1,0 +1,97 @@
+// Goes through all registers, a page at a time: for a sweep, a backup or a recovery (PROTOCOL §23). It has no I/O.
+import TriremeConfiguration
+
+/// The proposer's thread uses it, for one pass.
+package final class RegisterScan {
+    package typealias Done = (Result<RegisterContents, TriremeError>) -> Void
+    private static let stepTimeout: UInt64 = 5_000_000
+
+    private let proposer: RegisterProposer
+    private var done: Done?
+    private var contents: RegisterContents = RegisterContents()
+    /// Reads or hosts that the pass waits for.
+    private var pending: Int = 0
+    private var newest: [RegisterName: RegisterPage.Entry] = [:]
+    private var calls: KeeperCalls { proposer.calls }
+
+    package init(_ proposer: RegisterProposer, done: @escaping Done) { (self.proposer, self.done) = (proposer, done) }
+
+    /// Reads each register that a majority of the present keepers lists. A sweep also has each decided in the present epoch.
+    package func read(isSweep: Bool, from first: RegisterName = []) {
+        let id = open(first)
+        calls.begin(id) { [self] in
+            let keepers = calls.keepers
+            var pages: [Keeper: RegisterPage] = [:]
+            calls.ask(.list(withValues: false), for: id) { [self] keeper, answer in
+                guard case .page(let page) = answer, keepers.present.contains(keeper) else { return }
+                pages[keeper] = page
+                guard KeeperQuorum(majoritiesOf: [keepers.present]).isMet(by: pages.keys) else { return }
+                calls.close(id)
+                read(Array(pages.values), keepers, isSweep: isSweep)
+            }
+        }
+    }
+
+    private func read(_ pages: [RegisterPage], _ keepers: RegisterKeepers, isSweep: Bool) {
+        let next = pages.compactMap(\.next).min { $0.lexicographicallyPrecedes($1) }
+        let entries = pages.flatMap(\.entries).filter { next.map($0.name.lexicographicallyPrecedes) != false }
+        contents.highestToken = entries.reduce(max(contents.highestToken, keepers.absentToken)) { max($0, $1.token) }
+        // ◆ Only a tombstone that was decided before this epoch may be left behind. Else a vote that it has beaten could return.
+        let names = Dictionary(grouping: entries, by: \.name).filter { _, votes in
+            votes.count < pages.count || votes[0].value != nil || isSweep && votes[0].ballot.epoch == keepers.epoch
+                || votes.contains { $0.ballot != votes[0].ballot }
+        }.keys.sorted { $0.lexicographicallyPrecedes($1) }
+        func step() {
+            pending -= 1
+            guard pending == 0, done != nil else { return }
+            if let next { read(isSweep: isSweep, from: next) } else { done.take()?(.success(contents)) }
+        }
+        pending = names.count + 1
+        for name in names {
+            proposer.read(name, isOfSweep: isSweep, timeout: Self.stepTimeout) { [self] result in
+                switch result {
+                case .failure(let error): done.take()?(.failure(error))
+                case .success(let outcome):
+                    contents.values[name] = outcome.register?.value
+                    contents.highestToken = max(contents.highestToken, outcome.register?.token ?? 0)
+                    step()
+                }
+            }
+        }
+        step()
+    }
+
+    /// Takes the newest vote on each register that any of these hosts has. All of them have to answer.
+    package func gather(from hosts: [Int]) {
+        precondition(!hosts.isEmpty, "a gathering asks its own host at least")
+        (pending, contents.highestToken) = (hosts.count, calls.keepers.absentToken)
+        for host in hosts { gather(from: [], at: host) }
+    }
+
+    private func gather(from first: RegisterName, at host: Int) {
+        let id = open(
+            first,
+            failure: TriremeError(.unavailable, "host \(host) does not list its registers: check its disk, or stop it"))
+        calls.begin(id) { [self] in
+            calls.ask(.list(withValues: true), for: id, at: [host]) { [self] _, answer in
+                guard case .page(let page) = answer else { return }
+                calls.close(id)
+                for entry in page.entries {
+                    contents.highestToken = max(contents.highestToken, entry.token)
+                    if newest[entry.name].map({ ($0.ballot, $0.token) < (entry.ballot, entry.token) }) != false {
+                        (newest[entry.name], contents.values[entry.name]) = (entry, entry.value)
+                    }
+                }
+                if let next = page.next { return gather(from: next, at: host) }
+                pending -= 1
+                if pending == 0 { done.take()?(.success(contents)) }
+            }
+        }
+    }
+
+    private func open(_ first: RegisterName, failure: TriremeError? = nil) -> KeeperCalls.ID {
+        calls.open(first, timeout: Self.stepTimeout) { [self] in
+            done.take()?(.failure(failure ?? .noRegisterQuorum(calls.keepers, isInDoubt: false)))
+        }
+    }
+}

@@ -1,0 +1,25 @@
+// Fetches a cluster's registers from one of its hosts, for a backup.
+import TriremeControl
+import TriremeEncryption
+import TriremeShards
+import TriremeTerminal
+
+struct RegisterCopier {
+    let host: any ReplicaLink
+    let allowsStale: Bool
+
+    /// `nil` where the cluster has never used registers.
+    func contents() throws -> RegisterContents? {
+        let answer: String
+        do { answer = try host.ask(allowsStale ? "registers stale" : "registers") } catch {
+            // That is how an earlier release refuses a request that it does not know.
+            guard MissingShard.isCause(of: error) else { throw CLIError("the registers cannot be read: \(error)") }
+            return nil
+        }
+        guard answer != "none" else { return nil }
+        guard let contents = Hexadecimal.bytes(answer).flatMap(RegisterContents.init(bytes:)) else {
+            throw CLIError("the host's registers do not decode: use the program that the host runs")
+        }
+        return contents
+    }
+}

@@ -1,0 +1,134 @@
+// What the directory asks of one host for the registers: to set them up, to move them to other keepers, and to recover them (PROTOCOL §23).
+
+struct RegisterDuty: Sendable {
+    /// The first keeper that the gossip sees may be stuck, or of an earlier release. After so long the others sweep too.
+    private static let sweepTimeout: Duration = .seconds(30)
+
+    private let base: HostBase
+    private var node: RegisterNode { base.registers }
+
+    init(_ base: HostBase) { self.base = base }
+
+    /// Several hosts may do the same duty. That only wastes work.
+    func isDue(in directory: Directory) -> Bool {
+        guard let keepers = directory.records.registers else {
+            return node.isWanted.load(ordering: .relaxed) || !node.store.summary.isEmpty
+        }
+        guard !keepers.next.isEmpty else {
+            return node.store.summary.crowdedEpoch == keepers.epoch && keepers.present.contains(node.me)
+        }
+        // ◆ The host of a recovery may be the only one with votes. Only the operator replaces it.
+        if keepers.isGathering, !keepers.isFirstGathering { return keepers.next[0].host == base.id }
+        if keepers.next.contains(node.me), node.age(of: keepers.epoch) > Self.sweepTimeout { return true }
+        return node.me
+            == (keepers.next + directory.records.keepers).first {
+                directory.records.hosts[$0.host]?.incarnation == $0.number && base.network.health(of: $0.host) != .dead
+            }
+    }
+
+    /// Takes one step.
+    func perform(in directory: Directory) async throws(TriremeError) {
+        do { try await advance(directory) } catch {
+            node.obstacle.withLock { $0 = error.message }
+            throw error
+        }
+        node.obstacle.withLock { $0 = nil }
+    }
+
+    private func advance(_ directory: Directory) async throws(TriremeError) {
+        let (known, me, hosts) = (directory.records.registers, node.me, living(in: directory))
+        if known?.isFirstGathering != false { try checkRestoredHosts(areAmong: hosts, in: directory) }
+        if known == nil { try await checkReleases(of: hosts) }
+        guard let keepers = known, !keepers.isGathering || keepers.next == [me] else {
+            return try await change(known) { $0.beginGathering(at: me, epoch: $1.version + 1) }
+        }
+        guard !keepers.next.isEmpty else {
+            return try await change(keepers) { $0.beginSweep(to: keepers.present, epoch: $1.version + 1) }
+        }
+        var found = try await node.scan(keepers) {
+            keepers.isGathering ? $0.gather(from: hosts) : $0.read(isSweep: true)
+        }
+        if keepers.isGathering {
+            found.raiseTokens(wallClock: RegisterNode.wallClock())
+            try await node.store.withKeeper { [found] in $0.install(found, epoch: keepers.epoch) }
+        }
+        try await change(keepers) { next, directory in
+            // With nothing to copy, the registers need not begin with a single keeper.
+            if keepers.isGathering, found.values.isEmpty {
+                next.beginSweep(to: directory.records.keepers, epoch: keepers.epoch)
+            }
+            next.finish(highestToken: found.highestToken, epoch: directory.version + 1)
+        }
+    }
+
+    private func living(in directory: Directory) -> [Int] {
+        directory.records.hosts.filter {
+            $0 == base.id || $1.incarnation != nil && base.network.health(of: $0) != .dead
+        }.map(\.key)
+    }
+
+    /// ◆ A restore gives the registers only to hosts with shards, and the first gathering must not miss them all.
+    private func checkRestoredHosts(areAmong hosts: [Int], in directory: Directory) throws(TriremeError) {
+        let owners = Set(directory.layout.shards.flatMap(\.members).map(\.host))
+        guard case let missing = owners.subtracting(hosts).sorted(), 2 * missing.count >= owners.count else { return }
+        throw TriremeError(
+            .unavailable, "their first use needs most hosts with shards: start \(Configuration.list("host", missing))")
+    }
+
+    /// An earlier release cannot read a directory that has registers.
+    private func checkReleases(of hosts: [Int]) async throws(TriremeError) {
+        let answers = await base.network.ask(all: hosts, .registers, [], timeout: .seconds(2))
+        guard case let unfit = hosts.filter({ answers[$0] != [] }).sorted(), !unfit.isEmpty else { return }
+        let list = Configuration.list("host", unfit)
+        throw TriremeError(
+            .unavailable,
+            answers[unfit[0]] == nil
+                ? "they need release 0.7.0 or a later one on every host that runs: upgrade or stop \(list)"
+                : "they end the way back to earlier releases, and level keeps that open: take it out of the cluster file of \(list)"
+        )
+    }
+
+    /// Does nothing once the directory has other keepers than `known` ◆.
+    private func change(_ known: RegisterKeepers?, _ edit: (inout RegisterKeepers, Directory) -> Void)
+        async throws(TriremeError)
+    {
+        try await base.proposer.change { directory in
+            guard directory.records.registers == known else { return }
+            var keepers = known ?? RegisterKeepers()
+            edit(&keepers, directory)
+            directory.records.registers = keepers
+        }
+    }
+
+    /// For a directory that has its majority, while the registers' keepers or their gatherer are lost. Returns whether that is so.
+    func recoverAlone() async throws(TriremeError) -> Bool {
+        guard let directory = base.store.directory, let keepers = directory.records.registers else { return false }
+        let needed = keepers.isGathering ? keepers.next : keepers.present
+        let hosts = await base.network.ask(all: needed.map(\.host), .registers, [], timeout: .seconds(2)).keys
+        let answering = needed.filter {
+            hosts.contains($0.host) && directory.records.hosts[$0.host]?.incarnation == $0.number
+        }
+        guard !KeeperQuorum(majoritiesOf: [needed]).isMet(by: answering) else { return false }
+        try await base.proposer.change { [me = node.me] directory in
+            guard let newest = directory.records.registers, newest.present == keepers.present,
+                !newest.isGathering || newest.next != [me]
+            else { return }
+            let epoch = directory.version + 1
+            directory.records.registers?.beginGathering(at: me, epoch: epoch)
+        }
+        return true
+    }
+
+    /// `nil` where the cluster has never used registers.
+    ///
+    /// - Parameter allowsStale: without a quorum, a keeper gives its own votes.
+    func contentsForBackup(allowsStale: Bool) async throws(TriremeError) -> RegisterContents? {
+        guard base.store.directory != nil, let keepers = try await base.proposer.newest().records.registers else {
+            return try await node.store.withKeeper { $0.isEmpty ? nil : $0.contents }
+        }
+        do { return try await node.scan(keepers) { $0.read(isSweep: false) } } catch {
+            guard allowsStale, keepers.present.contains(node.me) else { throw error }
+            return try await node.store.withKeeper { $0.contents }
+        }
+    }
+}

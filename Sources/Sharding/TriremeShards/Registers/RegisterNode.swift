@@ -1,0 +1,203 @@
+// A host's part in the registers: it runs the proposer on a queue, and joins it and the keeper to the hosts' network. Any thread.
+import Dispatch
+import Glibc
+import Synchronization
+import TriremeServer
+
+final class RegisterNode: @unchecked Sendable {
+    /// Other releases read it: only add cases.
+    private enum Message {
+        case request(RegisterRequest)
+        case reply(RegisterReply)
+    }
+    /// Only the queue uses it.
+    private final class Handle: @unchecked Sendable {
+        var call: KeeperCalls.ID?
+        var isCancelled: Bool = false
+    }
+
+    private static let callsMaximum: Int = 1_024
+    /// Remote clients leave room for the host's own callers, such as a leader that has to renew.
+    private static let remoteCallsMaximum: Int = 768
+    /// The newest cluster version of the releases without registers.
+    private static let levelOfEarlierReleases: Int = 19
+    private static let messages: Wire<Message> = TransactionCoding.wire()
+
+    let me: Keeper
+    let store: RegisterStore
+    /// Whether somebody has used the registers at this host. The hosts set them up only then.
+    let isWanted: Atomic<Bool> = Atomic(false)
+    /// Why the hosts could not set them up or move them.
+    let obstacle: Mutex<String?> = Mutex(nil)
+    private let newest: Mutex<(epoch: UInt64, since: ContinuousClock.Instant)> = Mutex((0, .now))
+    private let directory: DirectoryStore
+    private let network: HostNetwork
+    private let queue: DispatchQueue = DispatchQueue(label: "trireme-registers")
+    // Only the queue uses these.
+    private let proposer: RegisterProposer
+    private var alarm: UInt64 = .max
+    private var isStopped: Bool = false
+
+    init(
+        host: Int, _ file: RegisterFile, found: (incarnation: UInt64, records: [RegisterKeeper.Record])?,
+        _ directory: DirectoryStore, _ network: HostNetwork
+    ) {
+        (me, self.directory, self.network) = (Keeper(host: host, number: directory.incarnation), directory, network)
+        store = RegisterStore(me, file, found: found) {
+            network.tell([$1], .registers, Self.messages.encode(.reply($0)))
+        }
+        let calls = KeeperCalls(host: host, seed: .random(in: .min ... .max), now: { monotonicNanoseconds() / 1_000 }) {
+            network.tell($1, .registers, Self.messages.encode(.request($0)))
+        }
+        proposer = RegisterProposer(calls, wallClock: Self.wallClock)
+        network.answer(.registers) { [weak self] bytes, reply in
+            switch try? Self.messages.decode(bytes) {
+            // ◆ Otherwise the next start would not notice the loss of the keeper's file.
+            case .request(let request): if directory.hasStoredRegisters { self?.store.take(request) }
+            case .reply(let reply): self?.onQueue { $0.calls.receive(reply) }
+            // An empty message asks whether this host may use registers.
+            case nil: reply(directory.file.level ?? .max <= Self.levelOfEarlierReleases ? [1] : [])
+            }
+        }
+    }
+
+    static func wallClock() -> UInt64 {
+        var time = timespec()
+        clock_gettime(CLOCK_REALTIME, &time)
+        return UInt64(clamping: time.tv_sec * 1_000_000 + time.tv_nsec / 1_000)
+    }
+
+    /// Whether a call may get a quorum here, by what the gossip says.
+    var isReady: Bool {
+        guard let keepers = directory.directory?.records.registers, !keepers.isGathering else { return true }
+        return keepers.quorum.isMet(
+            by: (keepers.present + keepers.next).filter { network.health(of: $0.host) != .dead })
+    }
+
+    func follow(_ directory: Directory) {
+        store.adopt(directory.records.registers)
+        guard let keepers = directory.records.registers else { return }
+        newest.withLock { if keepers.epoch > $0.epoch { $0 = (keepers.epoch, .now) } }
+        onQueue { $0.calls.learn(keepers) }
+    }
+    func age(of epoch: UInt64) -> Duration { newest.withLock { $0.epoch == epoch ? .now - $0.since : .zero } }
+
+    func stop() {
+        onQueue { [self] in
+            isStopped = true
+            $0.calls.cancelAll()
+        }
+        store.stop()
+    }
+
+    /// - Parameter edit: `nil` for a read.
+    func call(
+        _ text: String, timeout: Duration, limit: Int = callsMaximum, edit: (@Sendable (Register?) -> Register.Edit)?
+    )
+        async throws(TriremeError)
+        -> Register.Outcome
+    {
+        let (name, timeout) = (try Register.name(text), timeout.wholeNanoseconds / 1_000)
+        isWanted.store(true, ordering: .relaxed)
+        do {
+            return try await run { proposer, done in
+                guard proposer.calls.count < limit else {
+                    let advice =
+                        "\(limit) calls of registers are in flight at this host: wait for some, and try again"
+                    done(.failure(TriremeError(.overloaded, advice)))
+                    return nil
+                }
+                return edit.map { proposer.change(name, timeout: timeout, edit: $0, done: done) }
+                    ?? proposer.read(name, timeout: timeout, done: done)
+            }
+        } catch {
+            guard error.code == .unavailable, directory.directory?.records.registers?.isGathering != false,
+                let obstacle = obstacle.withLock({ $0 })
+            else { throw error }
+            throw TriremeError(.unavailable, "the registers are not set up, so nothing was changed: \(obstacle)")
+        }
+    }
+
+    func scan(_ keepers: RegisterKeepers, _ begin: @escaping @Sendable (RegisterScan) -> Void)
+        async throws(TriremeError)
+        -> RegisterContents
+    {
+        try await run { proposer, done in
+            proposer.calls.learn(keepers)
+            begin(RegisterScan(proposer, done: done))
+            return nil
+        }
+    }
+
+    /// - Parameter body: returns the call that a cancellation of the task ends.
+    private func run<Value: Sendable>(
+        _ body:
+            @escaping @Sendable (RegisterProposer, _ done: @escaping (Result<Value, TriremeError>) -> Void) ->
+            KeeperCalls.ID?
+    ) async throws(TriremeError) -> Value {
+        let handle = Handle()
+        return try await withTaskCancellationHandler {
+            await withCheckedContinuation { (caller: CheckedContinuation<Result<Value, TriremeError>, Never>) in
+                onQueue { [self] proposer in
+                    guard !handle.isCancelled else {
+                        return caller.resume(
+                            returning: .failure(
+                                TriremeError(.notSubmitted, "the task was cancelled: nothing was changed")))
+                    }
+                    guard !isStopped else {
+                        return caller.resume(
+                            returning: .failure(TriremeError(.stopped, "the host has stopped: use another one")))
+                    }
+                    handle.call = body(proposer) { caller.resume(returning: $0) }
+                }
+            }
+        } onCancel: {
+            onQueue { proposer in
+                handle.isCancelled = true
+                handle.call.map(proposer.calls.cancel)
+            }
+        }.get()
+    }
+
+    /// No timer runs while no call is open.
+    private func onQueue(_ body: @escaping @Sendable (RegisterProposer) -> Void) {
+        queue.async { [self] in
+            body(proposer)
+            guard case let due = proposer.calls.alarm, due < alarm else { return }
+            alarm = due
+            queue.asyncAfter(deadline: DispatchTime(uptimeNanoseconds: due * 1_000)) { [weak self] in
+                guard let self, alarm == due else { return }
+                alarm = .max
+                onQueue { $0.calls.tick() }
+            }
+        }
+    }
+}
+
+extension RegisterNode: RegisterDesk {
+    private static let calls: Wire<RegisterCall> = TransactionCoding.wire()
+    private static let replies: Wire<RegisterCall.Reply> = TransactionCoding.wire()
+
+    func answer(_ bytes: [UInt8], mayWrite: Bool) async -> [UInt8] {
+        do throws(TriremeError) {
+            guard let asked = try? Self.calls.decode(bytes) else {
+                throw TriremeError(
+                    .unsupportedVersion, "this host does not understand the call of a register: upgrade the host")
+            }
+            var edit: (@Sendable (Register?) -> Register.Edit)?
+            if case .compareAndSet(let token, let value) = asked.action {
+                guard mayWrite else {
+                    throw TriremeError(
+                        .notPermitted,
+                        "this user may only read, and a change needs the permission write: ask for a user that has it")
+                }
+                edit = try Register.comparison(token: token, value: value)
+            }
+            let timeout = min(.milliseconds(asked.timeoutMilliseconds), RegisterCall.timeoutMaximum)
+            return Self.replies.encode(
+                .done(try await call(asked.name, timeout: timeout, limit: Self.remoteCallsMaximum, edit: edit)))
+        } catch {
+            return Self.replies.encode(.failed(code: error.code.description, message: error.message))
+        }
+    }
+}

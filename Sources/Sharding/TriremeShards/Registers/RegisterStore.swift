@@ -1,0 +1,97 @@
+// Runs a host's keeper of registers on its file. Any thread. One queue writes, so a disk that hangs stops no caller of this host.
+import Dispatch
+import Synchronization
+
+final class RegisterStore: @unchecked Sendable {
+    /// Proposers repeat their questions, which must not pile up before a slow disk.
+    private static let waitingMaximum: Int = 4_096
+
+    private let queue: DispatchQueue = DispatchQueue(label: "trireme-keeper")
+    private let waiting: Mutex<[RegisterRequest]> = Mutex([])
+    private let published: Mutex<(isEmpty: Bool, crowdedEpoch: UInt64?)> = Mutex((true, nil))
+    private let me: Keeper
+    private let send: @Sendable (RegisterReply, _ host: Int) -> Void
+    // Only the queue uses these.
+    private var keeper: RegisterKeeper
+    private var file: RegisterFile?
+    /// The votes are of an earlier incarnation. They count in no quorum, and a recovery may still need them.
+    private var isInherited: Bool
+
+    /// It writes the file before it returns. So a missing file always means that votes may be lost ◆.
+    init(
+        _ me: Keeper, _ file: RegisterFile, found: (incarnation: UInt64, records: [RegisterKeeper.Record])?,
+        send: @escaping @Sendable (RegisterReply, Int) -> Void
+    ) {
+        (self.me, self.file, self.send) = (me, file, send)
+        keeper = RegisterKeeper(me, records: found?.records ?? [])
+        isInherited = found?.incarnation != me.number
+        _ = flush()
+    }
+
+    var summary: (isEmpty: Bool, crowdedEpoch: UInt64?) { published.withLock { $0 } }
+
+    /// The requests that arrive during one write share the next one.
+    func take(_ request: RegisterRequest) {
+        let isFirst = waiting.withLock { waiting in
+            if waiting.count < Self.waitingMaximum { waiting.append(request) }
+            return waiting.count == 1
+        }
+        guard isFirst else { return }
+        queue.async { [self] in
+            let now = monotonicNanoseconds() / 1_000
+            let replies = waiting.withLock { exchange(&$0, with: []) }.map {
+                (keeper.reply(to: $0, now: now), $0.sender)
+            }
+            if flush() { for (reply, host) in replies { send(reply, host) } }
+        }
+    }
+
+    /// Takes what the host's directory says.
+    func adopt(_ keepers: RegisterKeepers?) {
+        queue.async { [self] in
+            // After the loss of all its copies, the directory counts its versions from the start again.
+            if exchange(&isInherited, with: false) || keepers == nil, keeper.epoch > keepers?.epoch ?? 0 {
+                keeper = RegisterKeeper(me, restoring: keeper.contents)
+                file?.close()
+            }
+            if let keepers { keeper.adopt(keepers) }
+            _ = flush()
+        }
+    }
+
+    /// Returns once the keeper's changes are durable.
+    func withKeeper<Value: Sendable>(_ body: @escaping @Sendable (inout RegisterKeeper) -> Value)
+        async throws(TriremeError)
+        -> Value
+    {
+        let result: Value? = await withCheckedContinuation { caller in
+            queue.async { [self] in
+                let value = body(&keeper)
+                caller.resume(returning: flush() ? value : nil)
+            }
+        }
+        guard let result else {
+            throw TriremeError(.storage, "the file of the registers cannot be written: check the host's disk")
+        }
+        return result
+    }
+
+    /// Afterwards the next process may have the file. It leaves a write behind that hangs.
+    func stop() {
+        let done = DispatchSemaphore(value: 0)
+        queue.async { [self] in
+            file.take()?.close()
+            done.signal()
+        }
+        _ = done.wait(timeout: .now() + .seconds(5))
+    }
+
+    private func flush() -> Bool {
+        published.withLock { [keeper] in $0 = (keeper.isEmpty, keeper.crowdedEpoch) }
+        guard let file else {
+            _ = keeper.takeRecords()
+            return false
+        }
+        return file.store(&keeper, incarnation: me.number)
+    }
+}

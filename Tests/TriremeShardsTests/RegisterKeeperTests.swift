@@ -1,0 +1,68 @@
+// The file of a keeper of registers, and which hosts the directory makes their keepers.
+import Foundation
+import Testing
+import TriremeShards
+
+@Suite struct RegisterKeeperTests {
+    @Test func aTornWriteIsDroppedAndAnyDamageIsALoss() throws {
+        let (folder, cluster) = (
+            NSTemporaryDirectory() + "trireme-test-\(UUID().uuidString)", ClusterID(high: 1, low: 2)
+        )
+        try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        let (file, url, me) = (
+            RegisterFile(in: folder, of: cluster), URL(fileURLWithPath: folder + "/registers"),
+            Keeper(host: 0, number: 7)
+        )
+        var (keeper, contents, versions) = (RegisterKeeper(me), RegisterContents(), [Data]())
+        for number: UInt8 in 1...3 {
+            contents.values[[number]] = [number]
+            keeper.install(contents, epoch: 0)
+            #expect(file.store(&keeper, incarnation: 7))
+            versions.append(try Data(contentsOf: url))
+        }
+        func count(in bytes: Data, of cluster: ClusterID = cluster) throws -> Int? {
+            try bytes.write(to: url)
+            return try RegisterFile(in: folder, of: cluster).read().map {
+                RegisterKeeper(me, records: $0.records).contents.values.count
+            }
+        }
+        let (before, whole) = (versions[1], versions[2])
+        #expect(try count(in: whole) == 3 && count(in: whole, of: ClusterID(high: 1, low: 3)) == nil)
+        for length in stride(from: before.count, to: whole.count, by: 7) {
+            #expect(try count(in: before + whole[before.count..<length]) == 2)
+        }
+        for place in stride(from: 0, to: whole.count, by: 5) {
+            var damaged = whole
+            damaged[place] ^= 4
+            #expect(try count(in: damaged) == nil && count(in: whole[..<place]) == nil)
+        }
+    }
+
+    private func directory(hosts: Int) -> Directory {
+        var directory = Directory(started: Configuration(hosts: hosts, shards: [[0, 1, 2]]))
+        var registers = RegisterKeepers()
+        registers.beginSweep(to: directory.records.keepers, epoch: 1)
+        registers.finish(highestToken: 0, epoch: 2)
+        (directory.records.registers, directory.records.version) = (registers, 2)
+        return directory
+    }
+
+    @Test func registersMoveAfterADeathOnlyWhereThatGainsSomething() {
+        for (hosts, lost, next) in [(5, Set([4]), [Int]()), (5, [3, 4], [0, 1, 2]), (6, [4], [0, 1, 2, 3, 5])] {
+            var directory = directory(hosts: hosts)
+            directory.tidy(KeeperChoice(silent: lost, lost: lost))
+            #expect(directory.records.registers?.next.map(\.host) == next)
+        }
+    }
+
+    @Test func aHostLeavesOnlyAfterItsRegisters() throws {
+        var directory = directory(hosts: 5)
+        try directory.make(.removeHost(4))
+        for _ in 0..<3 { directory.tidy(KeeperChoice()) }
+        #expect(!directory.hasRemoved(host: 4))
+        directory.records.registers?.finish(highestToken: 0, epoch: 9)
+        directory.tidy(KeeperChoice())
+        #expect(directory.hasRemoved(host: 4))
+    }
+}
