@@ -2,6 +2,8 @@
 """Each site's own latency, and its pause when another site dies: in one shard, in home shards, and with registers. Needs root.
 
 Each site has one host, which makes its own calls. Every member is killed in turn, each in a new cluster. Times are milliseconds.
+Five home shards are 25 replicas, which queue for the cores of a small machine. The kind one-home loads one site at a time while the other
+shards rest. It shows what hosts with cores of their own would get. Its gap is that of the site whose majority moves farthest.
 """
 
 import argparse
@@ -23,7 +25,7 @@ MATRICES: dict[str, list[list[float]]] = {
     "regions": [[0, 72, 88, 80, 145], [72, 0, 19, 153, 102], [88, 19, 0, 137, 89], [80, 153, 137, 0, 212], [145, 102, 89, 212, 0]],
     "near": [[0 if a == b else 10 for b in SITES] for a in SITES],
 }
-KINDS = ["classic", "rotating", "homes", "registers"]
+KINDS = ["classic", "rotating", "homes", "one-home", "registers"]
 # The suspicion timeout and the sequencer's place need so long to settle.
 WARMUP_SECONDS = 5
 SECONDS_BEFORE, SECONDS_AFTER = 2, 4
@@ -78,15 +80,16 @@ class Cluster:
             raise RuntimeError(f"{len(failures)} calls of site {site} have failed, the first with {failures[0]}")
         return [Call(int(begin) / 1000, int(end) / 1000) for begin, end in pairs]
 
-    def load(self, line: str, victim: int | None = None, seconds: float = 0) -> tuple[dict[int, list[Call]], float]:
+    def load(self, line: str, victim: int | None = None, seconds: float = 0, only: int | None = None) -> tuple[dict[int, list[Call]], float]:
         """Returns the survivors' calls, and the time of the kill. `line` may name each {site}."""
-        for site in self._processes:
+        sites = list(self._processes) if only is None else [only]
+        for site in sites:
             self.tell(site, line.format(site=site))
         time.sleep(seconds)
         death = time.monotonic() * 1000
         if victim is not None:
             self._network.kill(victim)
-        return {site: self.calls(site) for site in self._processes}, death
+        return {site: self.calls(site) for site in sites if site != victim}, death
 
 
 @contextlib.contextmanager
@@ -133,6 +136,22 @@ def measure_commands(kind: str, trips: list[list[float]], victim: int, rate: flo
     before = statistics.mean(median(own, death - 1000 * SECONDS_BEFORE, death) - bound(trips, site) for site, own in calls.items())
     after = statistics.mean(median(own, death + 2000) - bound(trips, site, victim) for site, own in calls.items())
     row(kind, victim, before, after, *(longest_gap(calls[site], death) if site in calls else "" for site in SITES))
+
+
+def measure_one_home(trips: list[list[float]], victim: int, rate: float) -> None:
+    survivors = [site for site in SITES if site != victim]
+    worst = max(survivors, key=lambda site: bound(trips, site, victim) - bound(trips, site))
+
+    def above_bounds(hosts: Cluster, dead: int | None) -> float:
+        calls = {site: hosts.load(f"count 1.5 {rate / len(SITES)}", only=site)[0][site] for site in survivors}
+        return statistics.mean(median(own, min(own).begin + 600) - bound(trips, site, dead) for site, own in calls.items())
+
+    with cluster("homes", trips) as hosts:
+        hosts.load(f"count {WARMUP_SECONDS} 20")
+        before = above_bounds(hosts, None)
+        calls, death = hosts.load(f"count 3.5 {rate / len(SITES)}", victim, 1.5, only=worst)
+        after = above_bounds(hosts, victim)
+    row("one-home", victim, before, after, *(longest_gap(calls[site], death) if site in calls else "" for site in SITES))
 
 
 def measure_registers(trips: list[list[float]], victims: list[int]) -> None:
@@ -184,7 +203,10 @@ def main() -> int:
         row(*["---"] * 9)
         for kind in kinds:
             for victim in options.kill:
-                measure_commands(kind, trips, victim, options.rate)
+                if kind == "one-home":
+                    measure_one_home(trips, victim, options.rate)
+                else:
+                    measure_commands(kind, trips, victim, options.rate)
         print()
     if "registers" in options.kinds:
         measure_registers(trips, options.kill)

@@ -50,10 +50,28 @@ says '^registers: 1' "$TRIREME" backup parts/registers --registers --data 1
 says '^registers: 1' "$TRIREME" backup collect parts --config first.json
 says '^applied two' call 2 setting "$(token 0 setting)" two
 last=$(token 0 setting)
-for host in 0 1 2; do kill_it $host; done
-for host in 0 1 2; do start $host first; done
-eventually 60 listens 2
+says 'it has 1 registers' "$TRIREME" backup verify parts/registers
+# restart FILE...: all hosts crash, and lose these files.
+restart() {
+    for host in 0 1 2; do kill_it $host; done
+    rm -f "$@"
+    for host in 0 1 2; do start $host first; done
+    for host in 0 1 2; do eventually 60 "$TRIREME" host list --data $host >said.log 2>&1; done
+}
+restart
 says "^found two $last" call 2 setting
+says 'registers: they answer' "$TRIREME" host list --data 1
+restart {0,1}/registers
+says 'registers: a read fails' "$TRIREME" host list --data 2
+says 'hosts had: 1\.' "$TRIREME" host recover --data 2
+for host in 0 1 2; do says '^found two' call $host setting; done
+all_keep() { grep -q 'keepers on hosts 0, 1, 2' <("$TRIREME" host list --data 0); }
+eventually 60 all_keep || die "the registers do not return to all hosts"
+restart {0,1,2}/registers
+says 'hosts had: 0\.' "$TRIREME" host recover --data 2
+eventually 60 all_keep || die "the directory does not go on after all keepers have lost their registers"
+says '^applied three' call 0 setting - three
+last=$(token 0 setting)
 for host in 1 2; do stop $host; done
 refuses 'has not voted in time' "$TRIREME" backup stale --data 0
 says '^registers: 1' "$TRIREME" backup stale --data 0 --allow-stale
@@ -73,7 +91,11 @@ eventually 60 listens 1 || die "the restored cluster serves no registers"
 says '^found secret-one' call 1 setting
 restored=$(token 1 setting)
 [ "$restored" -gt "$last" ] || die "a restore has left the token at $restored, and the former cluster has given $last"
-say "registers: they survive a crash of all hosts, and a restore raises their tokens"
+mkdir mixed
+says 'has the state' "$TRIREME" backup mixed/shard-0 --shard 0 --data 0
+cp parts/registers mixed
+refuses 'use the files of one cluster' "$TRIREME" backup collect mixed --config second.json
+say "registers: they survive a crash of all hosts and the loss of most files, and a restore raises their tokens"
 
 says 'ost 0' "$TRIREME" host drain 0 --data 2
 kill_it 0

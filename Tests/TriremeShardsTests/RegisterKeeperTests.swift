@@ -23,8 +23,8 @@ import TriremeShards
         }
         func count(in bytes: Data, of cluster: ClusterID = cluster) throws -> Int? {
             try bytes.write(to: url)
-            return try RegisterFile(in: folder, of: cluster).read().map {
-                RegisterKeeper(me, records: $0.records).contents.values.count
+            return try RegisterFile(in: folder, of: cluster).read().flatMap {
+                $0.incarnation == 7 ? RegisterKeeper(me, records: $0.records).contents.values.count : nil
             }
         }
         let (before, whole) = (versions[1], versions[2])
@@ -32,11 +32,28 @@ import TriremeShards
         for length in stride(from: before.count, to: whole.count, by: 7) {
             #expect(try count(in: before + whole[before.count..<length]) == 2)
         }
+        try whole.dropLast(10).write(to: url)
+        #expect(try file.read().map { RegisterKeeper(me, records: $0.records).contents.values.count } == 2)
         for place in stride(from: 0, to: whole.count, by: 5) {
             var damaged = whole
             damaged[place] ^= 4
             #expect(try count(in: damaged) == nil && count(in: whole[..<place]) == nil)
         }
+    }
+
+    @Test func aStaleDirectoryTakesNoVoteAway() {
+        var (keeper, keepers, contents) = (
+            RegisterKeeper(Keeper(host: 0, number: 7)), RegisterKeepers(lineage: 1), RegisterContents()
+        )
+        keepers.beginSweep(to: [Keeper(host: 0, number: 7)], epoch: 1)
+        keepers.finish(highestToken: 0, epoch: 2)
+        let stale = keepers
+        keepers.beginGathering(at: Keeper(host: 0, number: 7), epoch: 5)
+        contents.values[[1]] = [2]
+        keeper.adopt(keepers)
+        keeper.install(contents, epoch: 5)
+        keeper.adopt(stale)
+        #expect(keeper.contents == contents)
     }
 
     private func directory(hosts: Int) -> Directory {

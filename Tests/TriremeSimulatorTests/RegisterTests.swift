@@ -110,6 +110,21 @@ import TriremeSimulator
         #expect(call("a", at: 4, .set([2])).outcome?.register?.token ?? 0 > token)
     }
 
+    @Test func aCreationThatMeetsTheEndOfASweepKnowsItsOutcome() {
+        call("a", at: 0, .set([1]))
+        var outcomes: [Bool] = []
+        for number in 0..<200 {
+            world.after(UInt64(number) * 5_000) { [world] in
+                world.proposer(at: 3)?.change([0, UInt8(number)], timeout: 5_000_000, edit: { _ in .set([1]) }) {
+                    outcomes.append((try? $0.get())?.isApplied == true)
+                }
+            }
+        }
+        world.sweep(to: Array(0..<5), by: 1)
+        world.run(for: 7_000_000)
+        #expect(world.finishedSweeps == 1 && outcomes == Array(repeating: true, count: 200))
+    }
+
     @Test func aFullClusterRefusesOnlyNewRegistersAndAllOfThemMove() {
         var refusals = 0
         for number in 0..<Register.maximumCount + 10 {

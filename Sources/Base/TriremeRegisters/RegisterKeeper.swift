@@ -28,13 +28,6 @@ package struct RegisterKeeper: Sendable {
         for record in records { apply(record) }
     }
 
-    /// It holds the registers for a cluster's first gathering.
-    package init(_ me: Keeper, restoring contents: RegisterContents) {
-        self.init(me)
-        install(contents, epoch: 0)
-    }
-
-    package var epoch: UInt64 { keepers.epoch }
     package var isEmpty: Bool { acceptors.isEmpty }
     /// The present epoch, if so many tombstones have piled up that a sweep pays.
     package var crowdedEpoch: UInt64? { acceptors.count - liveCount >= Register.maximumCount ? keepers.epoch : nil }
@@ -49,22 +42,31 @@ package struct RegisterKeeper: Sendable {
     package var allRecords: [Record] { [.keepers(keepers)] + acceptors.map(Record.register) }
     package mutating func takeRecords() -> [Record] { exchange(&unstored, with: []) }
 
-    package mutating func adopt(_ newer: RegisterKeepers) { if newer.epoch > keepers.epoch { change(.keepers(newer)) } }
+    /// Takes what the host's directory says.
+    package mutating func adopt(_ newer: RegisterKeepers) {
+        if newer.epoch > keepers.epoch || newer.lineage != keepers.lineage { change(.keepers(newer)) }
+    }
 
-    /// Takes what a gathering has found. It does nothing once a later epoch is known.
+    /// Takes what a gathering has found, or in epoch 0 what a backup has. It does nothing once a later epoch is known.
     package mutating func install(_ contents: RegisterContents, epoch: UInt64) {
         guard epoch == keepers.epoch, keepers.isGathering else { return }
         // The tombstone without a name keeps the token where there is no register.
         for name in [[]] + contents.values.keys {
-            var acceptor = Acceptor()
             let state = RegisterState(contents.values[name], token: contents.highestToken)
-            _ = acceptor.accept(RegisterBallot(epoch: epoch, round: 0, salt: 0), state)
-            change(.register(name, acceptor))
+            change(.register(name, Self.acceptor(holding: state, epoch: epoch)))
         }
     }
+    private static func acceptor(holding state: RegisterState, epoch: UInt64) -> Acceptor {
+        var acceptor = Acceptor()
+        _ = acceptor.accept(RegisterBallot(epoch: epoch, round: 0, salt: 0), state)
+        return acceptor
+    }
 
+    /// `nil` until the keeper has adopted the request's lineage, since only then their epochs can be compared ◆.
+    ///
     /// - Parameter now: microseconds of a monotonic clock.
-    package mutating func reply(to request: RegisterRequest, now: UInt64) -> RegisterReply {
+    package mutating func reply(to request: RegisterRequest, now: UInt64) -> RegisterReply? {
+        guard request.keepers.lineage == keepers.lineage else { return nil }
         adopt(request.keepers)
         // ◆ A sweep relies on nothing more being decided in earlier epochs.
         let answer = request.keepers.epoch < keepers.epoch ? .newer(keepers) : answer(request, now: now)
@@ -123,6 +125,10 @@ package struct RegisterKeeper: Sendable {
     private mutating func apply(_ record: Record) {
         switch record {
         case .keepers(let newer):
+            // Votes of another lineage only serve the first gathering, which orders them by their tokens.
+            if newer.lineage != keepers.lineage, keepers.epoch > 0 {
+                acceptors = acceptors.compactMapValues { $0.vote.map { Self.acceptor(holding: $0.value, epoch: 0) } }
+            }
             (keepers, claims) = (newer, [:])
             // The epoch refuses all that the promises without a vote have refused.
             acceptors = acceptors.filter { $1.vote.map { $0.ballot.epoch >= newer.oldestEpoch } == true }

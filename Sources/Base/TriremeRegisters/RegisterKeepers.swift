@@ -2,6 +2,8 @@
 
 /// A *sweep* writes each register again, at both the present and the next keepers. So it moves the registers, and leaves tombstones behind.
 package struct RegisterKeepers: Sendable, Equatable {
+    /// Random. After the loss of all its copies, a directory counts its versions from the start again, with another lineage.
+    let lineage: UInt64
     /// The version of the directory that has decided this.
     package private(set) var epoch: UInt64 = 0
     /// Empty while one host gathers the registers: before their first use, and in a recovery.
@@ -13,7 +15,7 @@ package struct RegisterKeepers: Sendable, Equatable {
     /// No register that a sweep has dropped had a higher token ◆.
     package private(set) var absentToken: UInt64 = 0
 
-    package init() {}
+    package init(lineage: UInt64 = 0) { self.lineage = lineage }
 
     package var isGathering: Bool { present.isEmpty }
     package var isFirstGathering: Bool { oldestEpoch == 0 }

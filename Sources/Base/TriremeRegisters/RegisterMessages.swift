@@ -40,6 +40,7 @@ package struct RegisterState: Sendable, Equatable {
 
     init(_ value: [UInt8]?, token: UInt64) { (self.value, self.token, horizon) = (value, token, token) }
 
+    var hasForgottenChanges: Bool { changes.count == Self.changesMaximum }
     var register: Register? { value.map { Register(value: $0, token: token) } }
 
     mutating func set(_ value: [UInt8]?, proposer: UInt64, id: UInt64) {
@@ -104,6 +105,8 @@ struct RegisterPage: Sendable {
 
 /// All registers, as a backup has them and a recovery finds them. Its fields never change.
 package struct RegisterContents: Sendable, Equatable {
+    /// In a backup: the ID of the cluster.
+    package var cluster: String = ""
     package var values: [RegisterName: [UInt8]] = [:]
     /// Of deleted registers too.
     package var highestToken: UInt64 = 0

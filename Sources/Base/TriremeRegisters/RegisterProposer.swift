@@ -13,7 +13,7 @@ package final class RegisterProposer {
         var id: KeeperCalls.ID = 0
         var rank: (ticket: UInt64, salt: UInt64) = (0, 0)
         /// What it has proposed so far, by the ID of each change. Any of these may be decided.
-        var attempts: [UInt64: RegisterState] = [:]
+        var attempts: [UInt64: (state: RegisterState, epoch: UInt64)] = [:]
 
         init(_ name: RegisterName, _ edit: @escaping (Register?) -> Register.Edit, _ done: @escaping Done) {
             (self.name, self.edit, self.done) = (name, edit, done)
@@ -158,12 +158,14 @@ package final class RegisterProposer {
         -> Register.Outcome
     {
         if let won = state.changes.compactMap({ operation.attempts[$0.id] }).first {
-            return Register.Outcome(isApplied: true, register: won.register)
+            return Register.Outcome(isApplied: true, register: won.state.register)
         }
-        // ◆ An earlier attempt may have won, and must not take effect twice.
-        guard operation.attempts.values.allSatisfy({ $0.token > state.horizon }) else {
+        // ◆ An earlier attempt must not take effect twice. Later changes may have pushed it out of the list, or a sweep its tombstone.
+        for (attempt, epoch) in operation.attempts.values
+        where attempt.token <= state.horizon && (state.hasForgottenChanges || epoch < calls.keepers.oldestEpoch) {
             throw TriremeError(
-                .outcomeUnknown, "the change may have taken effect before many others: read the register")
+                .outcomeUnknown,
+                "the keepers no longer know whether the change has taken effect: read the register to find out")
         }
         var value: [UInt8]?
         switch operation.edit(state.register) {
@@ -180,7 +182,7 @@ package final class RegisterProposer {
         }
         let id = calls.random.next()
         state.set(value, proposer: identity, id: id)
-        operation.attempts[id] = state
+        operation.attempts[id] = (state, calls.keepers.epoch)
         return Register.Outcome(isApplied: true, register: state.register)
     }
 

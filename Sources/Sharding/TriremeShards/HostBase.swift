@@ -49,7 +49,7 @@ package final class HostBase: Sendable {
             )
         }
         let network = try HostNetwork(configuration, host: host)
-        let registers = RegisterNode(host: host, registerFile, found: votes, store, network)
+        let registers = RegisterNode(host: host, registerFile, records: votes?.records ?? [], store, network)
         let hosts = HostAdmission(
             keyedTLS: { network.cipher.session(isServer: true) },
             removedSecrets: { network.cipher.removals.load(ordering: .sequentiallyConsistent) },

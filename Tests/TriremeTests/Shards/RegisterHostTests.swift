@@ -62,6 +62,22 @@ extension ShardHostTests {
             #expect(try await hosts[1].registers.read("a", timeout: long)?.value == [1])
         }
 
+        @Test func registersSurviveTheLossOfEveryDirectory() async throws {
+            let cluster = try Hosts(3, shards: [[0], [1], [2]])
+            var hosts = try await cluster.startAll()
+            let doomed = try await hosts[0].registers.compareAndSet("x", token: nil, to: [1], timeout: long).register
+            hosts[2].stop()
+            _ = try await hosts[0].registers.compareAndSet("x", token: doomed?.token, to: nil, timeout: long)
+            _ = try await hosts[0].registers.compareAndSet("y", token: nil, to: [2], timeout: long)
+            for host in 0..<3 {
+                hosts[host].stop()
+                try FileManager.default.removeItem(atPath: "\(cluster.directory)/\(host)/directory")
+            }
+            for host in 0..<3 { hosts[host] = try await cluster.start(host) }
+            #expect(try await hosts[2].registers.read("y", timeout: long)?.value == [2])
+            #expect(try await hosts[2].registers.read("x", timeout: long) == nil)
+        }
+
         @Test func registersOutliveAllTheirKeepers() async throws {
             let cluster = try Hosts(3, shards: [[0]])
             var hosts = try await cluster.startAll()

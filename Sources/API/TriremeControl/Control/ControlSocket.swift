@@ -157,14 +157,15 @@ package final class ControlSocket: @unchecked Sendable {
     }
 
     private static func line(_ connection: Int32, bytesMaximum: Int) -> String? {
-        var bytes: [UInt8] = []
-        var byte: UInt8 = 0
+        var (bytes, piece) = ([UInt8](), [UInt8](repeating: 0, count: 16_384))
         while bytes.count < bytesMaximum {
-            let count = read(connection, &byte, 1)
+            // A connection carries one line in each direction.
+            let count = read(connection, &piece, min(piece.count, bytesMaximum - bytes.count))
             if count < 0 && errno == EINTR { continue }
-            guard count == 1 else { return nil }
-            if byte == UInt8(ascii: "\n") { return String(decoding: bytes, as: UTF8.self) }
-            bytes.append(byte)
+            guard count > 0 else { return nil }
+            let end = piece[..<count].firstIndex(of: UInt8(ascii: "\n"))
+            bytes += piece[..<(end ?? count)]
+            if end != nil { return String(decoding: bytes, as: UTF8.self) }
         }
         return nil
     }

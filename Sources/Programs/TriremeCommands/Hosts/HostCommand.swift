@@ -111,7 +111,8 @@ struct HostRecover: ParsableCommand {
         commandName: "recover", abstract: "Let the directory go on after a majority of its keepers was lost for good.",
         discussion: """
             The host that you ask takes the newest copy that it can get, and chooses new keepers. Changes that only the lost hosts knew of are \
-            undone, so those hosts must never run again with their data. Remove them afterwards with trireme host remove.
+            undone, so those hosts must never run again with their data. Remove them afterwards with trireme host remove. \
+            Registers get the newest values that the running hosts have, and higher tokens. Those that only the lost hosts had are gone.
             """)
 
     @OptionGroup var host: RunningHost
@@ -121,6 +122,11 @@ struct HostRecover: ParsableCommand {
             let version = try host.link().askAboutDirectory("recover-directory").joined()
             Terminal.say(
                 "The directory goes on from version \(version). Remove the lost hosts with trireme host remove.")
+            if let registers = try? RegisterCopier(host: host.link(), allowsStale: false).contents() {
+                Terminal.say(
+                    "Registers that the running hosts had: \(registers.values.count). Later changes and all others are lost."
+                )
+            }
         } catch { throw fail("host recover", error) }
     }
 }

@@ -83,6 +83,13 @@ struct BackupCommand: ParsableCommand {
                 let fault = try prove(set)
                 try load(set.shards.map { "\(words[1])/shard-\($0.shard)" })
                 describe(set, fault: fault)
+                Terminal.say("registers: \(try set.readRegisters(in: words[1], key: key)?.values.count ?? 0)")
+            } else if words[1].split(separator: "/").last == "registers",
+                let found = try RegisterBackup(path: words[1], keyFile: key).read()
+            {
+                Terminal.say(
+                    "\(words[1]) is whole: it has \(found.contents.values.count) registers of the cluster \(found.contents.cluster.printable)"
+                )
             } else {
                 try verify()
             }
@@ -99,6 +106,7 @@ struct BackupCommand: ParsableCommand {
         let set = try BackupSet(of: cluster, registers: registers?.checksum) {
             try BackupSet.check(shard: $0.id, in: words[1], key: key)
         }
+        _ = try set.readRegisters(in: words[1], key: key)
         let fault = try prove(set)
         try set.write(to: words[1])
         describe(set, fault: fault)

@@ -111,6 +111,11 @@ package struct BackupSet: Codable, Sendable {
         guard let found = try file.read(), found.checksum == registers else {
             throw CLIError("\(file.path) is missing, or of another backup than set.json: use the files of one backup")
         }
+        guard found.contents.cluster == clusterID else {
+            throw CLIError(
+                "\(file.path) is of the cluster \(found.contents.cluster.printable), and the shards of \(clusterID): use the files of one cluster"
+            )
+        }
         return found.contents
     }
 

@@ -49,11 +49,16 @@ extension Steward {
         switch change.kind {
         case .removeShard(let id): leaving = [id]
         case .giveUpShards(let ids): leaving = ids
-        case .addHost(_, _, let site)
-        where !layout.members.contains { $0.site == site && layout.homeShard(ofHost: $0.id) != nil }:
+        case .addShard:
             throw TriremeError(
                 .invalidArgument,
-                "each host of this service needs a site with a home shard: give the new one the site of the nearest host"
+                "a new shard of this service would get neither keys nor a site: add hosts instead, and drain others")
+        case .addHost(_, _, let site)
+        where !layout.members.contains { $0.site == site && layout.homeShard(ofHost: $0.id) != nil }:
+            let sites = Set(layout.members.compactMap(\.site)).sorted().joined(separator: ", ")
+            throw TriremeError(
+                .invalidArgument,
+                "each host of this service needs a site with a home shard: give --site the nearest one of \(sites.printable)"
             )
         default: break
         }
@@ -131,7 +136,10 @@ extension Steward {
                 .sorted()
             guard let first = left.first else {
                 // ◆ The operator may switch a drained host off.
-                if records.registers?.quorum.hosts.contains(id) == true { return "host \(id) hands its registers over" }
+                if records.registers?.quorum.hosts.contains(id) == true {
+                    return
+                        "host \(id) hands its registers over; if that lasts since keepers are lost for good, run trireme host recover"
+                }
                 return leaves ? "host \(id) hands its part in the directory over" : nil
             }
             let isPlanned =

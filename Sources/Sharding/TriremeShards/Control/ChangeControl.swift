@@ -11,7 +11,10 @@ struct ChangeControl: Sendable {
     /// `nil` for a request that is not one of these. Tabs part the lines of an answer.
     func answer(_ words: [Substring]) throws -> String? {
         switch words.first {
-        case "hosts": return Self.lines(try blocking { try await steward.newestStatus() }).joined(separator: "\t")
+        case "hosts":
+            let lines = Self.lines(try blocking { try await steward.newestStatus() })
+            return (lines + [blocking { await RegisterDuty(steward.base).health() }].compactMap(\.self)).joined(
+                separator: "\t")
         case "changes":
             return try blocking { try await steward.runningChanges() }.flatMap {
                 [$0.name, $0.cancellation.words, $0.summary]
@@ -22,8 +25,9 @@ struct ChangeControl: Sendable {
             let contents = try blocking {
                 try await RegisterDuty(steward.base).contentsForBackup(allowsStale: allowsStale)
             }
-            return contents.map { $0.bytes.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined() }
-                ?? "none"
+            guard let bytes = contents?.bytes else { return "none" }
+            let digits = Array("0123456789abcdef".utf8)
+            return String(decoding: bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self)
         case "plan-change", "begin-change":
             let (change, isDryRun) = (try ClusterChange(words: words.dropFirst()), words[0] == "plan-change")
             let plan = try blocking { try await steward.begin(change, isDryRun: isDryRun) }

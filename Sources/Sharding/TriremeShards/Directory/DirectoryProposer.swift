@@ -114,13 +114,18 @@ final class DirectoryProposer: Sendable {
         await fetch(from: known.layout.members.map(\.id))
         var next = store.directory ?? known
         var answering = 0
+        // Hosts that have lost their votes keep proposing. Only a promise names their incarnation, so this ballot has to beat theirs.
+        state.withLock { $0.round = max($0.round, RegisterNode.wallClock()) }
         for await (other, answer) in ask(
-            next.records.keepers.map(\.host), .prepare(after: next.version, nextBallot()), after: next)
+            next.layout.members.map(\.id), .prepare(after: next.version, nextBallot()), after: next)
         {
+            let keeper = next.records.keepers.first { $0.host == other }
             switch answer {
-            case .promise(let number, _) where next.records.keepers.contains(.init(host: other, number: number)):
-                answering += 1
-            case .outbid, .newer: answering += 1
+            case .promise(let number, _):
+                if keeper?.number == number { answering += 1 }
+                // The next version would otherwise make a former incarnation a keeper again.
+                if next.records.hosts[other]?.incarnation != nil { next.records.hosts[other]?.incarnation = number }
+            case .outbid, .newer: if keeper != nil { answering += 1 }
             default: break
             }
         }

@@ -94,7 +94,7 @@ struct RegisterDuty: Sendable {
     {
         try await base.proposer.change { directory in
             guard directory.records.registers == known else { return }
-            var keepers = known ?? RegisterKeepers()
+            var keepers = known ?? RegisterKeepers(lineage: .random(in: 1 ... .max))
             edit(&keepers, directory)
             directory.records.registers = keepers
         }
@@ -119,11 +119,26 @@ struct RegisterDuty: Sendable {
         return true
     }
 
+    /// For an operator; `nil` where the cluster has never used registers. It tries a read, since the gossip cannot see lost votes.
+    func health() async -> String? {
+        guard let keepers = base.store.directory?.records.registers else { return nil }
+        do { _ = try await node.call("probe", timeout: .seconds(2), edit: nil) } catch {
+            return "registers: a read fails, since \(error.message)"
+        }
+        return "registers: they answer, with their keepers on \(Configuration.list("host", keepers.quorum.hosts))"
+    }
+
     /// `nil` where the cluster has never used registers.
     ///
     /// - Parameter allowsStale: without a quorum, a keeper gives its own votes.
     func contentsForBackup(allowsStale: Bool) async throws(TriremeError) -> RegisterContents? {
-        guard base.store.directory != nil, let keepers = try await base.proposer.newest().records.registers else {
+        var found = try await contents(allowsStale: allowsStale)
+        found?.cluster = "\(base.configuration.clusterID)"
+        return found
+    }
+    private func contents(allowsStale: Bool) async throws(TriremeError) -> RegisterContents? {
+        // A cluster may have no directory, and still needs backups.
+        guard let keepers = try? await base.proposer.newest().records.registers else {
             return try await node.store.withKeeper { $0.isEmpty ? nil : $0.contents }
         }
         do { return try await node.scan(keepers) { $0.read(isSweep: false) } } catch {

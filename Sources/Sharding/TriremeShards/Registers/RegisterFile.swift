@@ -29,8 +29,8 @@ package final class RegisterFile {
     }
     deinit { close() }
 
-    /// `nil` where the host has none of this cluster, or a damaged one.
-    package func read() throws(TriremeError) -> (incarnation: UInt64, records: [RegisterKeeper.Record])? {
+    /// `nil` where the host has none of this cluster. A damaged one is of no incarnation, and has the records before the damage.
+    package func read() throws(TriremeError) -> (incarnation: UInt64?, records: [RegisterKeeper.Record])? {
         guard let bytes = try SmallFile(path: path).read(), let first = Self.checked(bytes.prefix(Self.headerBytes))
         else { return nil }
         let newer = TriremeError(.unsupportedVersion, "\(path) is of a newer release: start that one")
@@ -46,8 +46,8 @@ package final class RegisterFile {
             records += decoded
             rest = rest.dropFirst(count + 8)
         }
-        return header.cluster == (cluster.high, cluster.low) && rest.startIndex >= header.length
-            ? (header.incarnation, records) : nil
+        guard header.cluster == (cluster.high, cluster.low) else { return nil }
+        return (rest.startIndex >= header.length ? header.incarnation : nil, records)
     }
 
     /// Returns whether all that the keeper holds is durable.
@@ -63,7 +63,7 @@ package final class RegisterFile {
             }
         }
         close()
-        let batch = Self.batch(keeper.allRecords)
+        let batch = keeper.allRecords.flatMap { Self.batch([$0]) }
         (length, lengthToCompact) = (Self.headerBytes + batch.count, 1 << 20 + 3 * batch.count)
         if SmallFile(path: path).write(header(incarnation) + batch) { descriptor = open(path, O_WRONLY | O_CLOEXEC) }
         return descriptor >= 0
@@ -71,11 +71,11 @@ package final class RegisterFile {
 
     /// Gives a host of a new cluster the registers of a backup. Returns whether they are durable.
     package func restore(_ contents: RegisterContents) -> Bool {
-        var keeper = RegisterKeeper(Keeper(host: 0, number: 0), restoring: contents)
+        var keeper = RegisterKeeper(Keeper(host: 0, number: 0))
+        keeper.install(contents, epoch: 0)
         return store(&keeper, incarnation: 0)
     }
 
-    /// The next ``store(_:incarnation:)`` writes the file whole.
     func close() { if descriptor >= 0 { Glibc.close(exchange(&descriptor, with: -1)) } }
 
     private func header(_ incarnation: UInt64) -> [UInt8] {

@@ -39,11 +39,11 @@ final class RegisterNode: @unchecked Sendable {
     private var isStopped: Bool = false
 
     init(
-        host: Int, _ file: RegisterFile, found: (incarnation: UInt64, records: [RegisterKeeper.Record])?,
+        host: Int, _ file: RegisterFile, records: [RegisterKeeper.Record],
         _ directory: DirectoryStore, _ network: HostNetwork
     ) {
         (me, self.directory, self.network) = (Keeper(host: host, number: directory.incarnation), directory, network)
-        store = RegisterStore(me, file, found: found) {
+        store = RegisterStore(me, file, records: records) {
             network.tell([$1], .registers, Self.messages.encode(.reply($0)))
         }
         let calls = KeeperCalls(host: host, seed: .random(in: .min ... .max), now: { monotonicNanoseconds() / 1_000 }) {
@@ -69,14 +69,17 @@ final class RegisterNode: @unchecked Sendable {
 
     /// Whether a call may get a quorum here, by what the gossip says.
     var isReady: Bool {
-        guard let keepers = directory.directory?.records.registers, !keepers.isGathering else { return true }
+        guard let known = directory.directory, let keepers = known.records.registers, !keepers.isGathering else {
+            return true
+        }
+        guard !known.hasRemoved(host: me.host) else { return false }
         return keepers.quorum.isMet(
             by: (keepers.present + keepers.next).filter { network.health(of: $0.host) != .dead })
     }
 
     func follow(_ directory: Directory) {
-        store.adopt(directory.records.registers)
         guard let keepers = directory.records.registers else { return }
+        store.adopt(keepers)
         newest.withLock { if keepers.epoch > $0.epoch { $0 = (keepers.epoch, .now) } }
         onQueue { $0.calls.learn(keepers) }
     }
@@ -98,6 +101,9 @@ final class RegisterNode: @unchecked Sendable {
         -> Register.Outcome
     {
         let (name, timeout) = (try Register.name(text), timeout.wholeNanoseconds / 1_000)
+        guard directory.directory?.hasRemoved(host: me.host) != true else {
+            throw TriremeError(.stopped, "host \(me.host) was removed from the cluster: use another one")
+        }
         isWanted.store(true, ordering: .relaxed)
         do {
             return try await run { proposer, done in

@@ -14,17 +14,16 @@ final class RegisterStore: @unchecked Sendable {
     // Only the queue uses these.
     private var keeper: RegisterKeeper
     private var file: RegisterFile?
-    /// The votes are of an earlier incarnation. They count in no quorum, and a recovery may still need them.
-    private var isInherited: Bool
 
     /// It writes the file before it returns. So a missing file always means that votes may be lost ◆.
+    ///
+    /// - Parameter records: those of an earlier incarnation count in no quorum, and a recovery may still need them.
     init(
-        _ me: Keeper, _ file: RegisterFile, found: (incarnation: UInt64, records: [RegisterKeeper.Record])?,
+        _ me: Keeper, _ file: RegisterFile, records: [RegisterKeeper.Record],
         send: @escaping @Sendable (RegisterReply, Int) -> Void
     ) {
         (self.me, self.file, self.send) = (me, file, send)
-        keeper = RegisterKeeper(me, records: found?.records ?? [])
-        isInherited = found?.incarnation != me.number
+        keeper = RegisterKeeper(me, records: records)
         _ = flush()
     }
 
@@ -42,19 +41,13 @@ final class RegisterStore: @unchecked Sendable {
             let replies = waiting.withLock { exchange(&$0, with: []) }.map {
                 (keeper.reply(to: $0, now: now), $0.sender)
             }
-            if flush() { for (reply, host) in replies { send(reply, host) } }
+            if flush() { for case (let reply?, let host) in replies { send(reply, host) } }
         }
     }
 
-    /// Takes what the host's directory says.
-    func adopt(_ keepers: RegisterKeepers?) {
+    func adopt(_ keepers: RegisterKeepers) {
         queue.async { [self] in
-            // After the loss of all its copies, the directory counts its versions from the start again.
-            if exchange(&isInherited, with: false) || keepers == nil, keeper.epoch > keepers?.epoch ?? 0 {
-                keeper = RegisterKeeper(me, restoring: keeper.contents)
-                file?.close()
-            }
-            if let keepers { keeper.adopt(keepers) }
+            keeper.adopt(keepers)
             _ = flush()
         }
     }
