@@ -8,7 +8,7 @@ extension ShardHostTests {
         private let long = Duration.seconds(60)
 
         @Test func hostsAndRemoteClientsShareRegisters() async throws {
-            let cluster = try Hosts(3, shards: [[0]])
+            let cluster = try Hosts(3, shards: [[0], [1], [2]])
             let hosts = try await cluster.startAll()
             let remote = try await RemoteRegisters(
                 RemoteSettings(addresses: cluster.configuration.guideAddresses.reversed()))
@@ -79,7 +79,7 @@ extension ShardHostTests {
         }
 
         @Test func registersOutliveAllTheirKeepers() async throws {
-            let cluster = try Hosts(3, shards: [[0]])
+            let cluster = try Hosts(3, shards: [[0], [1], [2]])
             var hosts = try await cluster.startAll()
             let first = try await hosts[0].registers.compareAndSet("a", token: nil, to: [1], timeout: long).register
             func keepers(at host: Int) throws -> RegisterKeepers? {
