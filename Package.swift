@@ -236,7 +236,7 @@ let tests = layer(
         name: "TriremeCoreTests", dependencies: ["CoreCluster", "TriremeCore"], exclude: ["README.md"],
         resources: [.copy("Transcripts")], swiftSettings: unoptimized),
     suite("TriremeWireTests", "CAllocations", "FoundationStandIn", "TriremeStateMachine", "TriremeWire"),
-    suite("TriremeShardsTests", "TriremeShards"),
+    suite("TriremeShardsTests", "TriremeClientProtocol", "TriremeShards"),
     suite("TriremeClientTests", "TriremeClient", "TriremeClientProtocol"),
     suite("TriremeStorageTests", "CTrireme", "ScriptedStorage", "TriremeCore", "TriremeStorage"),
     suite("TriremeTransportTests", "CAllocations", "CTrireme", "TriremeCore", "TriremeTransport", encryption),

@@ -18,12 +18,17 @@ call() { python3 -B "$ROOT/Tests/EndToEnd/register-client.py" $((BASE_PORT + 300
 listens() { call "$1" probe >/dev/null 2>&1; }
 token() { call "$@" | awk '{ print $NF }'; }
 
+"$TRIREME" user add users reader --permission read >reader.secret 2>user.log
 cluster leader 0,1,2
+sed -i 's/"interface"/"usersFile": "users", &/' leader.json
 for host in 0 1 2; do launch $host "leader-$host.log" "$ROOT/.build/release/leader" leader.json $host "leader-$host" --format; done
 leaders() { [ "$(cat leader-?.log | grep -c 'this host leads')" = "$1" ]; }
 eventually 60 leaders 1 || die "no single host leads"
 first=$(grep -l 'this host leads' leader-?.log | tr -cd 0-9)
 eventually 60 grep -q "host $first leads" "leader-$(((first + 1) % 3)).log" || die "a follower does not learn who leads"
+refuses 'unauthenticated' call 0 leader
+REGISTER_USER=reader REGISTER_SECRET=$(<reader.secret) says "^found host $first" call 0 leader
+REGISTER_USER=reader REGISTER_SECRET=$(<reader.secret) refuses 'notPermitted' call 0 other - one
 kill -STOP "${PIDS[$first]}"
 eventually 60 leaders 2 || true
 kill -CONT "${PIDS[$first]}"

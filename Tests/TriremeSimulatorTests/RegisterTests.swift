@@ -56,7 +56,9 @@ import TriremeSimulator
     @Test func readersDoNotSlowAHolderThatNeverRests() {
         var (renewals, reads) = (0, 0)
         func renew() {
-            world.proposer(at: 1)?.change([1], timeout: 1_000_000, edit: { _ in .set([1]) }) { _ in
+            world.proposer(at: 1)?.change([1], timeout: 1_000_000) { _ in
+                .set([1])
+            } done: { _ in
                 renewals += 1
                 world.after(0, renew)
             }
@@ -80,8 +82,9 @@ import TriremeSimulator
         var counts = [Int](repeating: 0, count: 5)
         func add(at site: Int) {
             guard world.now < 60_000_000 else { return }
-            world.proposer(at: site)?.change([1], timeout: 5_000_000, edit: { .set(($0?.value ?? []) + [UInt8(site)]) })
-            {
+            world.proposer(at: site)?.change([1], timeout: 5_000_000) {
+                .set(($0?.value ?? []) + [UInt8(site)])
+            } done: {
                 #expect((try? $0.get())?.isApplied == true)
                 counts[site] += 1
                 world.after(0) { add(at: site) }
@@ -115,7 +118,9 @@ import TriremeSimulator
         var outcomes: [Bool] = []
         for number in 0..<200 {
             world.after(UInt64(number) * 5_000) { [world] in
-                world.proposer(at: 3)?.change([0, UInt8(number)], timeout: 5_000_000, edit: { _ in .set([1]) }) {
+                world.proposer(at: 3)?.change([0, UInt8(number)], timeout: 5_000_000) { _ in
+                    .set([1])
+                } done: {
                     outcomes.append((try? $0.get())?.isApplied == true)
                 }
             }
@@ -128,7 +133,9 @@ import TriremeSimulator
     @Test func aFullClusterRefusesOnlyNewRegistersAndAllOfThemMove() {
         var refusals = 0
         for number in 0..<Register.maximumCount + 10 {
-            world.proposer(at: 0)?.change(Array("\(number)".utf8), timeout: 900_000, edit: { _ in .set([1]) }) {
+            world.proposer(at: 0)?.change(Array("\(number)".utf8), timeout: 900_000) { _ in
+                .set([1])
+            } done: {
                 if case .failure(let error) = $0, error.code == .overloaded { refusals += 1 }
             }
         }

@@ -46,7 +46,9 @@ final class RegisterNode: @unchecked Sendable {
         store = RegisterStore(me, file, records: records) {
             network.tell([$1], .registers, Self.messages.encode(.reply($0)))
         }
-        let calls = KeeperCalls(host: host, seed: .random(in: .min ... .max), now: { monotonicNanoseconds() / 1_000 }) {
+        let calls = KeeperCalls(host: host, seed: .random(in: .min ... .max)) {
+            monotonicNanoseconds() / 1_000
+        } send: {
             network.tell($1, .registers, Self.messages.encode(.request($0)))
         }
         proposer = RegisterProposer(calls, wallClock: Self.wallClock)

@@ -69,7 +69,9 @@ package final class RegisterWorld {
 
     package func start(_ host: Int, clockAhead: UInt64 = 0) {
         guard hosts[host].process == nil else { return }
-        let calls = KeeperCalls(host: host, seed: random.next(), now: { [unowned self] in now }) {
+        let calls = KeeperCalls(host: host, seed: random.next()) { [unowned self] in
+            now
+        } send: {
             [unowned self] request, targets in
             for target in targets { carry(from: host, to: target) { [unowned self] in deliver(request, to: target) } }
         }
