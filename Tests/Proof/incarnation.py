@@ -114,7 +114,7 @@ class Incarnation:
         rule(step + ".voting", self._may_be_readmitted)
         dependent = self._cluster.last_dependent_slot(self._member)
         rule("readmit.holds_batches", all(self._log.batches.get(one, NOWHERE) <= self._log.durable for one in self._batches_through(dependent)))
-        self._member.readmit(self._committed, dependent, self._epoch)
+        self._member.readmit(self._committed, dependent, self._epoch, stands=step == "stand")
         # The member's own echo now counts for the reads that it began while it was forgetful.
         for read in self._reads.values():
             self._echo_itself(read)

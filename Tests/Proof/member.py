@@ -76,10 +76,11 @@ class Member:
     def lose_disk(self, successor: str) -> None:
         self.log, self.disk, self.compacted, self.excused, self.is_forgetful = Log(), successor, 0, NOWHERE, True
 
-    def readmit(self, committed: int, dependent: int, epoch: int) -> None:
+    def readmit(self, committed: int, dependent: int, epoch: int, stands: bool) -> None:
+        """Where it stands as its first deed, its highest promise is that candidacy, and follows the readmission."""
         floor = max(Ballot(epoch), *(ballot for ballot, index in self.log.promises.items() if index <= self.log.durable))
         rule("readmit.dependent_slots", dependent <= committed)
         rule("readmit.above_promises", self.answered < floor)
         rule("readmit.above_own_ballots", self.led < floor)
-        self.log.promises = dict(sorted((self.log.promises | {floor: 0}).items()))
+        self.log.promises = dict(sorted((self.log.promises | {floor: self.log.promises.get(floor, 0) if stands else 0}).items()))
         self.compacted, self.excused, self.is_forgetful = max(self.compacted, dependent), committed, False

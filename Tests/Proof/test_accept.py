@@ -18,6 +18,9 @@ READ_EARLY = READMITTED.replace("0.4 start", "0.4 start; 0.4 read 1 1") + f"""; 
     0.1 propose 2 {FIRST} 1 empty; 0.1 append 4 vote 2 {FIRST} 1 empty; 0.1 durable 4
     0.3 append 1 vote 2 {FIRST} 1 empty; 0.3 durable 1; 0.3 report {FIRST} 2 2; 0.1 commit 2 empty votes
     0.4 execute 1 0 1 1 1; 0.4 executed 1; 0.4 commit 2 empty entries; 0.4 serve 1"""
+# The crash comes before the line of its readmission, and its first deed is to stand.
+STANDS_FIRST = READMITTED.replace("0.4 readmitted; 0.4 echo 1 1", """0.5 open 1 3 2; 0.5 found batch 0 1 1; 0.5 found promise 1:2:1:0:0
+    0.5 start; 0.5 commit 1 cut entries; 0.5 append 1 promise 1:3:1:0:0; 0.5 durable 1; 0.5 prepare 1:3:1:0:0""")
 RESTARTED = f"0.4 open 1 2 1; 0.4 found batch 0 1 1; 0.4 found vote 1 {FIRST} 1 cut; 0.4 start"
 ROTTEN = f"0.3 append 1 batch 0 1 1; 0.3 durable 1; 0.4 open 2 2 1 damaged; 0.4 start; 0.4 append 1 vote 1 {FIRST} 1 cut"
 ELECTED = f"""0.3 append 1 promise {SECOND}; 0.3 durable 1; 0.2 append 4 promise {SECOND}; 0.2 durable 4
@@ -45,6 +48,7 @@ class AcceptTests(unittest.TestCase):
             (READMITTED, "0.4 append 1 batch 0 1 1", "", "readmit.holds_batches"),
             (READMITTED, "0.4 durable 2", "", "readmit.above_promises"),
             (READMITTED, "0.4 readmitted", "", "echo.voting"),
+            (STANDS_FIRST, "0.5 prepare 1:3:1", "0.5 prepare 1:2:1", "prepare.same_incarnation"),
             (READ_EARLY, "0.1 echo 1 1 1:2:1", "", "serve_read.executed"),
             (RESTARTED, "0.4 found batch 0 1 1", "", "crash"),
             (ELECTED, f"{SECOND} 1 cut", f"{SECOND} 1 empty", "pick.slow_path"),

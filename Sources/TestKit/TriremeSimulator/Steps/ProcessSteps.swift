@@ -12,6 +12,8 @@ package final class ProcessSteps: CoreObserver {
     /// What the start has read. A start that fails writes nothing.
     private var found: [String] = []
     private var commitIndex: UInt64 = 0
+    /// An answer to a prepare has arrived when all its parts have.
+    private var heardParts: [String: Set<Int>] = [:]
     private var rounds: (begun: UInt64, passed: UInt64) = (0, 0)
     // Most statuses repeat these, and a message that was sent once may arrive any number of times.
     private var votes: VoteRun = .none
@@ -53,7 +55,10 @@ package final class ProcessSteps: CoreObserver {
         case .message(.entries, _, _): source = "entries"
         case .message(.promise, let from, let body):
             var reader = WireReader(body)
-            if let header = PromiseHeader.decode(&reader) { write("hears \(StepLog.text(header.ballot)) \(from)") }
+            guard let header = PromiseHeader.decode(&reader) else { break }
+            let line = "hears \(StepLog.text(header.ballot)) \(from)"
+            heardParts[line, default: []].insert(Int(header.part))
+            if heardParts[line, default: []].count >= header.parts { write(line) }
         default: break
         }
         var index = core.appended
