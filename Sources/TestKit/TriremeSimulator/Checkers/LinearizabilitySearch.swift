@@ -48,6 +48,8 @@ package enum LinearizabilitySearch {
             where state.done >> UInt64(i) & 1 == 0 && call.submitted <= firstAnswer {
                 let (value, output) = Registers.apply(call.operation, to: state.value)
                 if let answer = call.answer, answer.output != output { continue }
+                // A call without an answer may be left out. So it is only worth a place where it changes something.
+                if call.answer == nil, value == state.value { continue }
                 stack.append(State(done: state.done | 1 << UInt64(i), value: value))
             }
         }
