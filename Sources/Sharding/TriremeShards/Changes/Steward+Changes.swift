@@ -138,7 +138,7 @@ extension Steward {
                 // ◆ The operator may switch a drained host off.
                 if records.registers?.quorum.hosts.contains(id) == true {
                     return
-                        "host \(id) hands its registers over; if that lasts since keepers are lost for good, run trireme host recover"
+                        "host \(id) hands its registers over; if their keepers are lost for good, run trireme host recover"
                 }
                 return leaves ? "host \(id) hands its part in the directory over" : nil
             }

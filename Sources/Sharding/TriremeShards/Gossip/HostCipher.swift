@@ -86,13 +86,12 @@ package final class HostCipher: Sendable {
                 Array(datagram[..<Self.headerBytes]), Self.headerBytes + Int(datagram[1]) * Self.envelopeBytes
             )
             guard end < datagram.count else { return nil }
-            func unlock(_ bytes: ArraySlice<UInt8>, with secret: Secret) -> [UInt8]? {
-                secret.decrypted(bytes, salt: header, purpose: Self.purpose)
-            }
             for secret in secrets.withLock({ $0 }) {
                 for start in stride(from: Self.headerBytes, to: end, by: Self.envelopeBytes) {
-                    guard let key = unlock(datagram[start..<start + Self.envelopeBytes], with: secret) else { continue }
-                    return unlock(datagram[end...], with: Secret(number: 1, cipher: .chaCha, bytes: key))
+                    let envelope = datagram[start..<start + Self.envelopeBytes]
+                    guard let key = secret.decrypted(envelope, salt: header, purpose: Self.purpose) else { continue }
+                    return Secret(number: 1, cipher: .chaCha, bytes: key).decrypted(
+                        datagram[end...], salt: header, purpose: Self.purpose)
                 }
             }
             return nil

@@ -1,6 +1,6 @@
 // A host's part in the registers: it runs the proposer on a queue, and joins it and the keeper to the hosts' network. Any thread.
+import CTrireme
 import Dispatch
-import Glibc
 import Synchronization
 import TriremeServer
 
@@ -63,11 +63,7 @@ final class RegisterNode: @unchecked Sendable {
         }
     }
 
-    static func wallClock() -> UInt64 {
-        var time = timespec()
-        clock_gettime(CLOCK_REALTIME, &time)
-        return UInt64(clamping: time.tv_sec * 1_000_000 + time.tv_nsec / 1_000)
-    }
+    static func wallClock() -> UInt64 { trm_realtime_nanoseconds() / 1_000 }
 
     /// Whether a call may get a quorum here, by what the gossip says.
     var isReady: Bool {
