@@ -43,26 +43,57 @@ import TriremeShards
 
     @Test func aStaleDirectoryTakesNoVoteAway() {
         var (keeper, keepers, contents) = (
-            RegisterKeeper(Keeper(host: 0, number: 7)), RegisterKeepers(lineage: 1), RegisterContents()
+            RegisterKeeper(Keeper(host: 0, number: 7)), RegisterKeepers(), RegisterContents()
         )
-        keepers.beginSweep(to: [Keeper(host: 0, number: 7)], epoch: 1)
-        keepers.finish(highestToken: 0, epoch: 2)
+        keepers.beginSweep(to: [Keeper(host: 0, number: 7)])
+        keepers.finish(highestToken: 0)
         let stale = keepers
-        keepers.beginGathering(at: Keeper(host: 0, number: 7), epoch: 5)
+        keepers.beginGathering(at: Keeper(host: 0, number: 7), above: 5)
         contents.values[[1]] = [2]
         keeper.adopt(keepers)
-        keeper.install(contents, epoch: 5)
+        keeper.install(contents, epoch: keepers.epoch)
         keeper.adopt(stale)
         #expect(keeper.contents == contents)
+    }
+
+    /// The recovery goes on from a directory that has missed a sweep, at a host with the vote on a register that was deleted since.
+    @Test func aRecoveryRevivesNothingThatASweepHasDropped() {
+        let names = (0..<2).map { Keeper(host: $0, number: 7) }
+        var (all, stale, contents) = (names.map { RegisterKeeper($0) }, RegisterKeepers(), RegisterContents())
+        contents.values[[1]] = [2]
+        stale.beginGathering(at: names[0], above: 0)
+        all[0].adopt(stale)
+        all[0].install(contents, epoch: stale.epoch)
+        stale.finish(highestToken: 0)
+        var swept = stale
+        swept.beginSweep(to: [names[1]])
+        swept.finish(highestToken: 9)
+        all[1].adopt(swept)
+
+        var (requests, found) = ([(RegisterRequest, [Int])](), RegisterContents?.none)
+        let calls = KeeperCalls(host: 0, seed: 1, now: { 0 }, send: { requests.append(($0, $1)) })
+        stale.beginGathering(at: names[0], above: 0)
+        calls.learn(stale)
+        RegisterScan(RegisterProposer(calls) { 0 }) { found = try? $0.get() }.gather(from: [0, 1])
+        while let (request, hosts) = requests.popLast() { calls.receive(all[hosts[0]].reply(to: request, now: 0)) }
+        #expect(found?.values == [:])
     }
 
     private func directory(hosts: Int) -> Directory {
         var directory = Directory(started: Configuration(hosts: hosts, shards: [[0, 1, 2]]))
         var registers = RegisterKeepers()
-        registers.beginSweep(to: directory.records.keepers, epoch: 1)
-        registers.finish(highestToken: 0, epoch: 2)
+        registers.beginSweep(to: directory.records.keepers)
+        registers.finish(highestToken: 0)
         (directory.records.registers, directory.records.version) = (registers, 2)
         return directory
+    }
+
+    @Test func noHostLeavesBeforeTheRegistersAreRecovered() {
+        var directory = directory(hosts: 4)
+        directory.records.registers = .awaitingRecovery
+        directory.records.hosts[3]?.stage = .leaving
+        for _ in 0..<2 { directory.tidy(KeeperChoice()) }
+        #expect(directory.records.hosts[3] != nil)
     }
 
     @Test func registersMoveAfterADeathOnlyWhereThatGainsSomething() {
@@ -78,7 +109,7 @@ import TriremeShards
         try directory.make(.removeHost(4))
         for _ in 0..<3 { directory.tidy(KeeperChoice()) }
         #expect(!directory.hasRemoved(host: 4))
-        directory.records.registers?.finish(highestToken: 0, epoch: 9)
+        directory.records.registers?.finish(highestToken: 0)
         directory.tidy(KeeperChoice())
         #expect(directory.hasRemoved(host: 4))
     }

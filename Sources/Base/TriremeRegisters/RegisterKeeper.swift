@@ -29,6 +29,8 @@ package struct RegisterKeeper: Sendable {
     }
 
     package var isEmpty: Bool { acceptors.isEmpty }
+    /// Whether a directory has ever finished setting the registers up.
+    package var wasSetUp: Bool { !keepers.isFirstGathering }
     /// The present epoch, if so many tombstones have piled up that a sweep pays.
     package var crowdedEpoch: UInt64? { acceptors.count - liveCount >= Register.maximumCount ? keepers.epoch : nil }
     /// What this keeper has voted for. That may be stale, or not decided.
@@ -44,7 +46,7 @@ package struct RegisterKeeper: Sendable {
 
     /// Takes what the host's directory says.
     package mutating func adopt(_ newer: RegisterKeepers) {
-        if newer.epoch > keepers.epoch || newer.lineage != keepers.lineage { change(.keepers(newer)) }
+        if newer.epoch > keepers.epoch { change(.keepers(newer)) }
     }
 
     /// Takes what a gathering has found, or in epoch 0 what a backup has. It does nothing once a later epoch is known.
@@ -52,21 +54,15 @@ package struct RegisterKeeper: Sendable {
         guard epoch == keepers.epoch, keepers.isGathering else { return }
         // The tombstone without a name keeps the token where there is no register.
         for name in [[]] + contents.values.keys {
+            var acceptor = Acceptor()
             let state = RegisterState(contents.values[name], token: contents.highestToken)
-            change(.register(name, Self.acceptor(holding: state, epoch: epoch)))
+            _ = acceptor.accept(RegisterBallot(epoch: epoch, round: 0, salt: 0), state)
+            change(.register(name, acceptor))
         }
     }
-    private static func acceptor(holding state: RegisterState, epoch: UInt64) -> Acceptor {
-        var acceptor = Acceptor()
-        _ = acceptor.accept(RegisterBallot(epoch: epoch, round: 0, salt: 0), state)
-        return acceptor
-    }
 
-    /// `nil` until the keeper has adopted the request's lineage, since only then their epochs can be compared ◆.
-    ///
     /// - Parameter now: microseconds of a monotonic clock.
-    package mutating func reply(to request: RegisterRequest, now: UInt64) -> RegisterReply? {
-        guard request.keepers.lineage == keepers.lineage else { return nil }
+    package mutating func reply(to request: RegisterRequest, now: UInt64) -> RegisterReply {
         adopt(request.keepers)
         // ◆ A sweep relies on nothing more being decided in earlier epochs.
         let answer = request.keepers.epoch < keepers.epoch ? .newer(keepers) : answer(request, now: now)
@@ -115,7 +111,7 @@ package struct RegisterKeeper: Sendable {
                 return RegisterPage.Entry(name: name, ballot: vote.ballot, token: vote.value.token, value: value)
             }
         }
-        return RegisterPage(entries: entries, next: names.dropFirst(count).first)
+        return RegisterPage(entries: entries, next: names.dropFirst(count).first, oldestEpoch: keepers.oldestEpoch)
     }
 
     private mutating func change(_ record: Record) {
@@ -124,11 +120,8 @@ package struct RegisterKeeper: Sendable {
     }
     private mutating func apply(_ record: Record) {
         switch record {
-        case .keepers(let newer):
-            // Votes of another lineage only serve the first gathering, which orders them by their tokens.
-            if newer.lineage != keepers.lineage, keepers.epoch > 0 {
-                acceptors = acceptors.compactMapValues { $0.vote.map { Self.acceptor(holding: $0.value, epoch: 0) } }
-            }
+        case .keepers(var newer):
+            newer.keepSweeps(of: keepers)
             (keepers, claims) = (newer, [:])
             // The epoch refuses all that the promises without a vote have refused.
             acceptors = acceptors.filter { $1.vote.map { $0.ballot.epoch >= newer.oldestEpoch } == true }

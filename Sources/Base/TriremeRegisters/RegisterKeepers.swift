@@ -2,9 +2,10 @@
 
 /// A *sweep* writes each register again, at both the present and the next keepers. So it moves the registers, and leaves tombstones behind.
 package struct RegisterKeepers: Sendable, Equatable {
-    /// Random. After the loss of all its copies, a directory counts its versions from the start again, with another lineage.
-    let lineage: UInt64
-    /// The version of the directory that has decided this.
+    /// A gathering skips so many epochs, which a lost directory may have used.
+    private static let skippedEpochs: UInt64 = 1 << 20
+
+    /// It rises with each change of this value.
     package private(set) var epoch: UInt64 = 0
     /// Empty while one host gathers the registers: before their first use, and in a recovery.
     package private(set) var present: [Keeper] = []
@@ -15,27 +16,41 @@ package struct RegisterKeepers: Sendable, Equatable {
     /// No register that a sweep has dropped had a higher token ◆.
     package private(set) var absentToken: UInt64 = 0
 
-    package init(lineage: UInt64 = 0) { self.lineage = lineage }
+    package init() {}
+
+    /// For a new directory whose hosts have the registers of a lost one. Nobody gathers them until the operator asks for it.
+    package static var awaitingRecovery: Self {
+        var keepers = Self()
+        (keepers.epoch, keepers.oldestEpoch) = (1, 1)
+        return keepers
+    }
 
     package var isGathering: Bool { present.isEmpty }
     package var isFirstGathering: Bool { oldestEpoch == 0 }
+    /// Whether the registers may be on this host alone. Until a recovery has gathered them, that is so of every host.
+    package func needs(host: Int) -> Bool { isGathering && !isFirstGathering || quorum.hosts.contains(host) }
     /// While a sweep runs, each round needs a majority of both groups ◆.
     package var quorum: KeeperQuorum { KeeperQuorum(majoritiesOf: next.isEmpty ? [present] : [present, next]) }
 
     /// It may replace a sweep that has not finished.
-    package mutating func beginSweep(to keepers: [Keeper], epoch: UInt64) {
-        precondition(epoch >= self.epoch && !keepers.isEmpty, "a sweep needs keepers, and no earlier epoch")
-        (next, self.epoch) = (keepers, epoch)
+    package mutating func beginSweep(to keepers: [Keeper]) {
+        precondition(!keepers.isEmpty, "a sweep needs keepers")
+        (next, epoch) = (keepers, epoch + 1)
     }
     /// No call is answered until that host has finished.
-    package mutating func beginGathering(at host: Keeper, epoch: UInt64) {
-        present = []
-        beginSweep(to: [host], epoch: epoch)
+    ///
+    /// - Parameter floor: the wall clock in microseconds, or a higher epoch that a host has.
+    package mutating func beginGathering(at host: Keeper, above floor: UInt64) {
+        (present, next, epoch) = ([], [host], max(epoch, floor) + Self.skippedEpochs)
     }
     /// Call it only while the epoch of that sweep or gathering is still in force ◆.
-    package mutating func finish(highestToken: UInt64, epoch: UInt64) {
-        precondition(epoch > self.epoch && !next.isEmpty, "only a running sweep can finish")
-        (present, next, oldestEpoch, self.epoch) = (next, [], self.epoch, epoch)
+    package mutating func finish(highestToken: UInt64) {
+        precondition(!next.isEmpty, "only a running sweep can finish")
+        (present, next, oldestEpoch, epoch) = (next, [], epoch, epoch + 1)
         absentToken = max(absentToken, highestToken)
+    }
+    /// A recovery may go on from a directory that has missed sweeps. What those have voided stays void ◆.
+    mutating func keepSweeps(of former: Self) {
+        (oldestEpoch, absentToken) = (max(oldestEpoch, former.oldestEpoch), max(absentToken, former.absentToken))
     }
 }

@@ -101,6 +101,8 @@ struct RegisterPage: Sendable {
     let entries: [Entry]
     /// Where the next page begins; `nil` after the last one.
     let next: RegisterName?
+    /// Of the newest sweep that this keeper knows to be finished.
+    let oldestEpoch: UInt64
 }
 
 /// All registers, as a backup has them and a recovery finds them. Its fields never change.

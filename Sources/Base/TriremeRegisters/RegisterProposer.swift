@@ -208,6 +208,12 @@ package final class RegisterProposer {
 
 extension TriremeError {
     static func noRegisterQuorum(_ keepers: RegisterKeepers, isInDoubt: Bool) -> TriremeError {
+        guard keepers != .awaitingRecovery else {
+            return TriremeError(
+                .unavailable,
+                "the hosts have lost the directory that named the registers' keepers, so nothing was changed: "
+                    + "start every host that is left, and run trireme host recover")
+        }
         let reason =
             keepers.isGathering
             ? "the hosts have not set the registers up in time"

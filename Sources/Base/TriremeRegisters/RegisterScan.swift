@@ -12,6 +12,7 @@ package final class RegisterScan {
     /// Reads or hosts that the pass waits for.
     private var pending: Int = 0
     private var newest: [RegisterName: RegisterPage.Entry] = [:]
+    private var oldestEpoch: UInt64 = 0
     private var calls: KeeperCalls { proposer.calls }
 
     package init(_ proposer: RegisterProposer, done: @escaping Done) { (self.proposer, self.done) = (proposer, done) }
@@ -78,13 +79,14 @@ package final class RegisterScan {
                 calls.close(id)
                 for entry in page.entries {
                     contents.highestToken = max(contents.highestToken, entry.token)
-                    if newest[entry.name].map({ ($0.ballot, $0.token) < (entry.ballot, entry.token) }) != false {
-                        (newest[entry.name], contents.values[entry.name]) = (entry, entry.value)
-                    }
+                    if newest[entry.name].map({ $0.ballot < entry.ballot }) != false { newest[entry.name] = entry }
                 }
+                oldestEpoch = max(oldestEpoch, page.oldestEpoch)
                 if let next = page.next { return gather(from: next, at: host) }
                 pending -= 1
-                if pending == 0 { done.take()?(.success(contents)) }
+                guard pending == 0 else { return }
+                contents.values = newest.compactMapValues { $0.ballot.epoch >= oldestEpoch ? $0.value : nil }
+                done.take()?(.success(contents))
             }
         }
     }

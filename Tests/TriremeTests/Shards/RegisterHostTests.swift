@@ -74,6 +74,13 @@ extension ShardHostTests {
                 try FileManager.default.removeItem(atPath: "\(cluster.directory)/\(host)/directory")
             }
             for host in 0..<3 { hosts[host] = try await cluster.start(host) }
+            try await eventually { [host = hosts[2]] in
+                do throws(TriremeError) { _ = try await host.registers.read("y", timeout: .milliseconds(200)) } catch {
+                    return error.message.contains("start every host that is left, and run trireme host recover")
+                }
+                return false
+            }
+            try await hosts[2].recoverDirectory()
             #expect(try await hosts[2].registers.read("y", timeout: long)?.value == [2])
             #expect(try await hosts[2].registers.read("x", timeout: long) == nil)
         }

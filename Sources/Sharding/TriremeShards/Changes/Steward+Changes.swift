@@ -136,7 +136,7 @@ extension Steward {
                 .sorted()
             guard let first = left.first else {
                 // ◆ The operator may switch a drained host off.
-                if records.registers?.quorum.hosts.contains(id) == true {
+                if records.registers?.needs(host: id) == true {
                     return
                         "host \(id) hands its registers over; if their keepers are lost for good, run trireme host recover"
                 }

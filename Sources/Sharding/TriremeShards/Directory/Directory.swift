@@ -168,15 +168,13 @@ package struct Directory: Sendable, Equatable {
             records.founders[shard] = left.isEmpty ? nil : left
         }
         records.keepers = choice.keepers(of: self)
-        if let next = choice.nextRegisterKeepers(of: self) {
-            let epoch = version + 1
-            records.registers?.beginSweep(to: next, epoch: epoch)
-        }
+        if let next = choice.nextRegisterKeepers(of: self) { records.registers?.beginSweep(to: next) }
         // A host that leaves is not needed to find out what its last version was, and has handed its registers over ◆.
-        let keepers = Set((former + records.keepers).map(\.host) + (records.registers?.quorum.hosts ?? []))
+        let keepers = Set((former + records.keepers).map(\.host))
         for host in layout.members
         where records.hosts[host.id]?.stage == .leaving && !keepers.contains(host.id) && shards(of: host.id).isEmpty
             && !records.replacements.contains(where: { $0.arriving == host.id })
+            && records.registers?.needs(host: host.id) != true
         {
             self.layout.members.removeAll { $0.id == host.id }
             (records.hosts[host.id], records.departed[host.id]) = (nil, host.address)

@@ -125,7 +125,11 @@ final class DirectoryProposer: Sendable {
                 if keeper?.number == number { answering += 1 }
                 // The next version would otherwise make a former incarnation a keeper again.
                 if next.records.hosts[other]?.incarnation != nil { next.records.hosts[other]?.incarnation = number }
-            case .outbid, .newer: if keeper != nil { answering += 1 }
+            case .outbid: if keeper != nil { answering += 1 }
+            // The gossip had taken that host for dead, so it was not asked for its copy.
+            case .newer(let decided):
+                await store.learn(decided)
+                if store.directory?.version ?? 0 > next.version { return try await recover() }
             default: break
             }
         }
@@ -138,8 +142,8 @@ final class DirectoryProposer: Sendable {
         next.records.hosts[host]?.incarnation = store.incarnation
         next.records.keepers = [.init(host: host, number: store.incarnation)]
         next.records.version = (next.version >> 44 + 1) << 44 | UInt64(host) << 32 | UInt64(next.changeCount + 1)
-        let (me, epoch) = (next.records.keepers[0], next.version)
-        next.records.registers?.beginGathering(at: me, epoch: epoch)
+        let me = next.records.keepers[0]
+        next.records.registers?.beginGathering(at: me, above: RegisterNode.wallClock())
         await store.learn(next)
         return next
     }

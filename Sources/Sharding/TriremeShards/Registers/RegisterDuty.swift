@@ -12,7 +12,7 @@ struct RegisterDuty: Sendable {
     /// Several hosts may do the same duty. That only wastes work.
     func isDue(in directory: Directory) -> Bool {
         guard let keepers = directory.records.registers else {
-            return node.isWanted.load(ordering: .relaxed) || !node.store.summary.isEmpty
+            return node.isWanted.load(ordering: .relaxed) || !node.store.summary.isEmpty || node.store.summary.wasSetUp
         }
         guard !keepers.next.isEmpty else {
             return node.store.summary.crowdedEpoch == keepers.epoch && keepers.present.contains(node.me)
@@ -38,15 +38,25 @@ struct RegisterDuty: Sendable {
     private func advance(_ directory: Directory) async throws(TriremeError) {
         let (known, me, hosts) = (directory.records.registers, node.me, living(in: directory))
         if known?.isFirstGathering != false { try checkRestoredHosts(areAmong: hosts, in: directory) }
-        if known == nil { try await checkReleases(of: hosts) }
+        // ◆ Nobody knows who kept the registers of a lost directory. So only the operator can say that enough hosts run.
+        if known == nil, try await survey(hosts) {
+            return try await change(nil) { next, _ in next = .awaitingRecovery }
+        }
         guard let keepers = known, !keepers.isGathering || keepers.next == [me] else {
-            return try await change(known) { $0.beginGathering(at: me, epoch: $1.version + 1) }
+            return try await change(known) { next, _ in next.beginGathering(at: me, above: RegisterNode.wallClock()) }
         }
         guard !keepers.next.isEmpty else {
-            return try await change(keepers) { $0.beginSweep(to: keepers.present, epoch: $1.version + 1) }
+            return try await change(keepers) { next, _ in next.beginSweep(to: keepers.present) }
         }
         var found = try await node.scan(keepers) {
             keepers.isGathering ? $0.gather(from: hosts) : $0.read(isSweep: true)
+        }
+        // ◆ The scan has followed a higher epoch, which may be that of another directory. So a sweep has copied nothing.
+        if case let newest = try await node.newestEpoch(), newest > keepers.epoch {
+            if keepers.isGathering {
+                try await change(keepers) { next, _ in next.beginGathering(at: me, above: newest) }
+            }
+            return
         }
         if keepers.isGathering {
             found.raiseTokens(wallClock: RegisterNode.wallClock())
@@ -54,10 +64,8 @@ struct RegisterDuty: Sendable {
         }
         try await change(keepers) { next, directory in
             // With nothing to copy, the registers need not begin with a single keeper.
-            if keepers.isGathering, found.values.isEmpty {
-                next.beginSweep(to: directory.records.keepers, epoch: keepers.epoch)
-            }
-            next.finish(highestToken: found.highestToken, epoch: directory.version + 1)
+            if keepers.isGathering, found.values.isEmpty { next.beginSweep(to: directory.records.keepers) }
+            next.finish(highestToken: found.highestToken)
         }
     }
 
@@ -75,10 +83,11 @@ struct RegisterDuty: Sendable {
             .unavailable, "their first use needs most hosts with shards: start \(Configuration.list("host", missing))")
     }
 
-    /// An earlier release cannot read a directory that has registers.
-    private func checkReleases(of hosts: [Int]) async throws(TriremeError) {
+    /// Returns whether a host has the registers of another directory. It throws for an earlier release, which cannot read a directory with registers.
+    private func survey(_ hosts: [Int]) async throws(TriremeError) -> Bool {
         let answers = await base.network.ask(all: hosts, .registers, [], timeout: .seconds(2))
-        guard case let unfit = hosts.filter({ answers[$0] != [] }).sorted(), !unfit.isEmpty else { return }
+        let unfit = hosts.filter { answers[$0] == nil || answers[$0] == RegisterNode.Fitness.keepsWayBack }.sorted()
+        guard !unfit.isEmpty else { return answers.values.contains(RegisterNode.Fitness.hasRegisters) }
         let list = Configuration.list("host", unfit)
         throw TriremeError(
             .unavailable,
@@ -94,7 +103,7 @@ struct RegisterDuty: Sendable {
     {
         try await base.proposer.change { directory in
             guard directory.records.registers == known else { return }
-            var keepers = known ?? RegisterKeepers(lineage: .random(in: 1 ... .max))
+            var keepers = known ?? RegisterKeepers()
             edit(&keepers, directory)
             directory.records.registers = keepers
         }
@@ -108,13 +117,15 @@ struct RegisterDuty: Sendable {
         let answering = needed.filter {
             hosts.contains($0.host) && directory.records.hosts[$0.host]?.incarnation == $0.number
         }
-        guard !KeeperQuorum(majoritiesOf: [needed]).isMet(by: answering) else { return false }
+        // An old directory may have returned after a recovery. A read then learns an epoch that no directory has any more.
+        _ = try? await node.call("probe", timeout: .seconds(1), edit: nil)
+        let isOutrun = try await node.newestEpoch() > base.proposer.newest().records.registers?.epoch ?? .max
+        guard isOutrun || !KeeperQuorum(majoritiesOf: [needed]).isMet(by: answering) else { return false }
         try await base.proposer.change { [me = node.me] directory in
             guard let newest = directory.records.registers, newest.present == keepers.present,
                 !newest.isGathering || newest.next != [me]
             else { return }
-            let epoch = directory.version + 1
-            directory.records.registers?.beginGathering(at: me, epoch: epoch)
+            directory.records.registers?.beginGathering(at: me, above: RegisterNode.wallClock())
         }
         return true
     }

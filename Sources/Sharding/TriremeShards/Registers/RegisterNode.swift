@@ -10,6 +10,12 @@ final class RegisterNode: @unchecked Sendable {
         case request(RegisterRequest)
         case reply(RegisterReply)
     }
+    /// A host's answer to an empty message, which asks whether it may use registers.
+    enum Fitness {
+        static let fit: [UInt8] = []
+        static let keepsWayBack: [UInt8] = [1]
+        static let hasRegisters: [UInt8] = [2]
+    }
     /// Only the queue uses it.
     private final class Handle: @unchecked Sendable {
         var call: KeeperCalls.ID?
@@ -57,8 +63,8 @@ final class RegisterNode: @unchecked Sendable {
             // ◆ Otherwise the next start would not notice the loss of the keeper's file.
             case .request(let request): if directory.hasStoredRegisters { self?.store.take(request) }
             case .reply(let reply): self?.onQueue { $0.calls.receive(reply) }
-            // An empty message asks whether this host may use registers.
-            case nil: reply(directory.file.level ?? .max <= Self.levelOfEarlierReleases ? [1] : [])
+            case nil where directory.file.level ?? .max <= Self.levelOfEarlierReleases: reply(Fitness.keepsWayBack)
+            case nil: reply(self?.store.summary.wasSetUp == true ? Fitness.hasRegisters : Fitness.fit)
             }
         }
     }
@@ -129,6 +135,14 @@ final class RegisterNode: @unchecked Sendable {
         try await run { proposer, done in
             proposer.calls.learn(keepers)
             begin(RegisterScan(proposer, done: done))
+            return nil
+        }
+    }
+
+    /// The highest that the directory or a keeper has named.
+    func newestEpoch() async throws(TriremeError) -> UInt64 {
+        try await run { proposer, done in
+            done(.success(proposer.calls.keepers.epoch))
             return nil
         }
     }

@@ -3,12 +3,14 @@ import Dispatch
 import Synchronization
 
 final class RegisterStore: @unchecked Sendable {
+    typealias Summary = (isEmpty: Bool, wasSetUp: Bool, crowdedEpoch: UInt64?)
+
     /// Proposers repeat their questions, which must not pile up before a slow disk.
     private static let waitingMaximum: Int = 4_096
 
     private let queue: DispatchQueue = DispatchQueue(label: "trireme-keeper")
     private let waiting: Mutex<[RegisterRequest]> = Mutex([])
-    private let published: Mutex<(isEmpty: Bool, crowdedEpoch: UInt64?)> = Mutex((true, nil))
+    private let published: Mutex<Summary> = Mutex((true, false, nil))
     private let me: Keeper
     private let send: @Sendable (RegisterReply, _ host: Int) -> Void
     // Only the queue uses these.
@@ -27,7 +29,7 @@ final class RegisterStore: @unchecked Sendable {
         _ = flush()
     }
 
-    var summary: (isEmpty: Bool, crowdedEpoch: UInt64?) { published.withLock { $0 } }
+    var summary: Summary { published.withLock { $0 } }
 
     /// The requests that arrive during one write share the next one.
     func take(_ request: RegisterRequest) {
@@ -41,7 +43,7 @@ final class RegisterStore: @unchecked Sendable {
             let replies = waiting.withLock { exchange(&$0, with: []) }.map {
                 (keeper.reply(to: $0, now: now), $0.sender)
             }
-            if flush() { for case (let reply?, let host) in replies { send(reply, host) } }
+            if flush() { for (reply, host) in replies { send(reply, host) } }
         }
     }
 
@@ -80,7 +82,7 @@ final class RegisterStore: @unchecked Sendable {
     }
 
     private func flush() -> Bool {
-        published.withLock { [keeper] in $0 = (keeper.isEmpty, keeper.crowdedEpoch) }
+        published.withLock { [keeper] in $0 = (keeper.isEmpty, keeper.wasSetUp, keeper.crowdedEpoch) }
         guard let file else {
             _ = keeper.takeRecords()
             return false

@@ -28,8 +28,8 @@ package final class RegisterWorld {
     package init(seed: UInt64, roundTrips: [[UInt64]], keepers first: [Int]) {
         (random, self.roundTrips) = (CoreRandom(seed: seed), roundTrips)
         hosts = roundTrips.indices.map { Host(identity: Keeper(host: $0, number: 0)) }
-        keepers.beginSweep(to: first.map { hosts[$0].identity }, epoch: 1)
-        keepers.finish(highestToken: 0, epoch: 2)
+        keepers.beginSweep(to: first.map { hosts[$0].identity })
+        keepers.finish(highestToken: 0)
         for host in hosts.indices { start(host) }
     }
     deinit { for host in hosts { host.process?.proposer.calls.abandon() } }
@@ -84,12 +84,12 @@ package final class RegisterWorld {
 
     /// Decides new keepers, or with `nil` goes on with the running sweep. That host sweeps, and the others hear of it late.
     package func sweep(to next: [Int]?, by host: Int) {
-        if let next { decide { $0.beginSweep(to: next.map { hosts[$0].identity }, epoch: $0.epoch + 1) } }
+        if let next { decide { $0.beginSweep(to: next.map { hosts[$0].identity }) } }
         guard let proposer = proposer(at: host), !keepers.next.isEmpty else { return }
         proposer.calls.learn(keepers)
         RegisterScan(proposer) { [unowned self, epoch = keepers.epoch] result in
             guard case .success(let contents) = result, keepers.epoch == epoch else { return }
-            decide { $0.finish(highestToken: contents.highestToken, epoch: epoch + 1) }
+            decide { $0.finish(highestToken: contents.highestToken) }
             finishedSweeps += 1
         }.read(isSweep: true)
     }

@@ -57,8 +57,10 @@ package final class ProcessSteps: CoreObserver {
             var reader = WireReader(body)
             guard let header = PromiseHeader.decode(&reader) else { break }
             let line = "hears \(StepLog.text(header.ballot)) \(from)"
-            heardParts[line, default: []].insert(Int(header.part))
-            if heardParts[line, default: []].count >= header.parts { write(line) }
+            // A repeated answer may be another one, whose parts do not complete the first.
+            let answer = "\(line) \(header.commitIndex) \(header.parts)"
+            heardParts[answer, default: []].insert(Int(header.part))
+            if heardParts[answer, default: []].count >= header.parts { write(line) }
         default: break
         }
         var index = core.appended

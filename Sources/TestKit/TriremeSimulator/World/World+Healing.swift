@@ -35,6 +35,7 @@ extension World {
             "has executed \(application.count) of \(ledger.items.count) batches (\(node.role), slot \(node.commitIndex)"
             + (node.wasStranded ? ", needs a snapshot)" : ")")
             + (node.participant?.isForgetful == true ? " and does not vote" : "")
+            + (application.isChanged ? " and has another state" : "")
             + (node.clients?.hasReadLast == false ? " and has not answered the last read" : "")
     }
 
@@ -185,6 +186,8 @@ extension World {
 
     /// Goes on when everything that was asked for is executed by all that were asked.
     func checkProgress() {
+        // This comes first, since a replica that remembers a verdict takes no commands.
+        if scenario.diverging != nil, !areStatesAlike { return settleDispute() }
         while let (node, range) = finalCommands.last {
             guard !isExcused(node) else {
                 finalCommands.removeLast()
@@ -200,7 +203,6 @@ extension World {
             guard let application = node.application, application.count == ledger.items.count else { return }
         }
         guard areChangesFinished else { return }
-        if scenario.diverging != nil, !areStatesAlike { return settleDispute() }
         // Everybody is up and has kept everything since: nobody stays outside.
         if scenario.mix.changesMembers,
             nodes.contains(where: { $0.participant?.isForgetful != false && !isExcused($0) })
