@@ -11,7 +11,7 @@ SEEDS ?= 200
 # Scripts with type annotations: every new one belongs here.
 TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/compare/encryption Benchmarks/compare/remote Benchmarks/compare/paired.py Benchmarks/compare/instructions Benchmarks/compare/turns Benchmarks/compare/slowed.py Benchmarks/compare/counts Benchmarks/compare/curve Benchmarks/compare/compression $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
 TYPED_PYTHON += Tests/EndToEnd/pipeline.py Tests/EndToEnd/redis-cluster.py Tests/EndToEnd/greedy.py Tests/EndToEnd/redis-moves.py
-TYPED_PYTHON += Tools/unicode-tables.py Tests/links-in-docs.py Tests/capabilities.py Tests/layers.py Tests/formats.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
+TYPED_PYTHON += Examples/Consortium/demo.py Tools/unicode-tables.py Tests/links-in-docs.py Tests/capabilities.py Tests/layers.py Tests/formats.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
 TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py namespaces.py follow.py pauses.py moves.py large_moves.py switched.py conditions.py) Tests/EndToEnd/switch.py Tests/Chaos/shards.py Tests/Chaos/transfers.py
 TYPED_PYTHON += $(wildcard Benchmarks/peers/*.py Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py Tests/Proof/*.py Packaging/*.py)
 SHELL_SCRIPTS = $$(Tests/files -z | xargs -0 grep -lsE '^\#!.*bash') $$(Tests/files '*.sh')
@@ -169,7 +169,7 @@ tuning-test: simulator library test-setup
 # A script that fails with any part of a pipe (pipefail) must not end one with grep -q: the program before it may still write when that has found
 # its word, and then fails. It reads from the program instead: grep -q WORD <(PROGRAM).
 lint: test-setup
-	pyflakes3 $(TYPED_PYTHON) Tests/EndToEnd/sites.py Tests/EndToEnd/register-client.py Tests/Chaos/changes.py
+	pyflakes3 $(TYPED_PYTHON) Tests/EndToEnd/sites.py Tests/EndToEnd/consortium-links.py Tests/EndToEnd/register-client.py Tests/Chaos/changes.py
 	mypy --strict --scripts-are-modules --cache-dir .build/mypy $(TYPED_PYTHON)
 	swift format lint --strict --recursive Package.swift Sources Tools Tests Examples Benchmarks
 	Tests/lint-rust

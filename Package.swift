@@ -111,6 +111,15 @@ let sharding = layer(
         "TriremeText", "TriremeWire",
         encryption, logging))
 
+/// Members that need not trust each other. Its replica needs the trait Encryption.
+let byzantine = layer(
+    "Sources/Byzantine",
+    module("TriremeByzantineCore"),
+    module(
+        "TriremeByzantine", "CTrireme", "Trireme", "TriremeByzantineCore", "TriremeByzantineTraitCheck", "TriremeCore",
+        "TriremeRuntime", "TriremeStorage", "TriremeTransport", encryption, logging),
+    .target(name: "TriremeByzantineTraitCheck", path: "TraitCheck"))
+
 /// Keys, TLS and users. Only the trait Encryption builds them.
 let security = layer(
     "Sources/Security",
@@ -164,7 +173,8 @@ let testKit = layer(
         "TriremeSimulator", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeRegisters",
         "TriremeRequests", "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
         "TriremeTyped", "TriremeWire",
-        encryption))
+        encryption),
+    module("TriremeByzantineSimulator", "TriremeByzantineCore", "TriremeCore"))
 
 /// The command trireme and its benchmarks.
 let programs = layer(
@@ -206,7 +216,8 @@ let programs = layer(
 let tools = layer(
     "Tools",
     executable(
-        "TriremeSimulatorCLI", "COlderGlibc", "CTrireme", "Trireme", "TriremeCLISupport", "TriremeCore",
+        "TriremeSimulatorCLI", "COlderGlibc", "CTrireme", "Trireme", "TriremeByzantineSimulator", "TriremeCLISupport",
+        "TriremeCore",
         "TriremeExplorer",
         "TriremeRuntime", "TriremeSimulator", "TriremeTerminal", "TriremeTesting", arguments),
     module("TriremeExplorer", "TriremeCore"),
@@ -218,9 +229,14 @@ let tools = layer(
 /// Examples whose tests need network namespaces. They are built with the rest, which is quicker than as packages of their own.
 let examples = layer(
     "Examples", executable("site", "TriremeShards", path: "Sites/Sources/site"),
-    executable("leader", "TriremeShards", path: "Leader/Sources/leader"))
+    executable("leader", "TriremeShards", path: "Leader/Sources/leader"),
+    executable("consortium", "TriremeByzantine", path: "Consortium/Sources/consortium"))
 
-let benchmarks = layer("Benchmarks/network", executable("site-load", "TriremeShards", path: "SiteLoad"))
+let benchmarks = layer(
+    "Benchmarks", executable("site-load", "TriremeShards", path: "network/SiteLoad"),
+    executable(
+        "byzantine-load", "TriremeByzantine", "TriremeByzantineSimulator", "TriremeEncryption", logging,
+        path: "byzantine/ByzantineLoad"))
 
 let tests = layer(
     "Tests",
@@ -237,6 +253,10 @@ let tests = layer(
         resources: [.copy("Transcripts")], swiftSettings: unoptimized),
     suite("TriremeWireTests", "CAllocations", "FoundationStandIn", "TriremeStateMachine", "TriremeWire"),
     suite("TriremeShardsTests", "TriremeClientProtocol", "TriremeShards"),
+    suite(
+        "TriremeByzantineTests", "TriremeByzantine", "TriremeByzantineCore", "TriremeByzantineSimulator",
+        "TriremeEncryption",
+        logging),
     suite("TriremeClientTests", "TriremeClient", "TriremeClientProtocol"),
     suite("TriremeStorageTests", "CTrireme", "ScriptedStorage", "TriremeCore", "TriremeStorage"),
     suite("TriremeTransportTests", "CAllocations", "CTrireme", "TriremeCore", "TriremeTransport", encryption),
@@ -253,7 +273,8 @@ let tests = layer(
         "TriremeClientProtocol", "TriremeCore", "TriremeExecution", "TriremeMetrics", "TriremeReports",
         "TriremeRuntime", "TriremeServer", "TriremeShards", "TriremeStorage", metrics),
     suite(
-        "TriremeServiceTests", "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeBench",
+        "TriremeServiceTests", "CTrireme", "Trireme", "TriremeByzantine", "TriremeByzantineCore",
+        "TriremeByzantineSimulator", "TriremeAccess", "TriremeAdmin", "TriremeBench",
         "TriremeBenchSuite", "TriremeClient", "TriremeClientProtocol", "TriremeCore", "TriremeEncryption",
         "TriremeExecution", "TriremeKeyValue", "TriremeRESP", "TriremeRuntime", "TriremeStorage", "TriremeTransport",
         logging, nioSSL, nio("NIOCore"), nio("NIOEmbedded")),
@@ -291,6 +312,7 @@ let package = Package(
         .library(name: "TriremeClient", targets: ["TriremeClient"]),
         .library(name: "TriremeServer", targets: ["TriremeServer"]),
         .library(name: "TriremeShards", targets: ["TriremeShards"]),
+        .library(name: "TriremeByzantine", targets: ["TriremeByzantine"]),
         .library(name: "TriremeMetrics", targets: ["TriremeMetrics"]),
         .library(name: "TriremeAdmin", targets: ["TriremeAdmin"]),
         .library(name: "TriremeTesting", targets: ["TriremeTesting"]),
@@ -326,7 +348,8 @@ let package = Package(
     ],
     targets: Array(
         [
-            core, base, engine, api, remote, sharding, security, monitor, keyValue, bindings, testKit, programs, tools,
+            core, base, engine, api, remote, sharding, byzantine, security, monitor, keyValue, bindings, testKit,
+            programs, tools,
             examples, benchmarks,
             tests,
         ].joined())
@@ -344,7 +367,7 @@ if Context.environment["TRIREME_FUZZ"] != nil {
             name: "fuzz",
             dependencies: [
                 "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeBench", "TriremeBenchSuite",
-                "TriremeClient",
+                "TriremeByzantine", "TriremeByzantineCore", "TriremeByzantineSimulator", "TriremeClient",
                 "TriremeClientProtocol", "TriremeCore", "TriremeEncryption", "TriremeKeyValue", "TriremeRESP",
                 "TriremeRuntime", "TriremeStorage", "TriremeTransport", logging, nioSSL, nio("NIOCore"),
                 nio("NIOEmbedded"),

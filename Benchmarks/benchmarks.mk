@@ -5,6 +5,7 @@
 #   make bench-moves [ARGS="…"]     what a move between shards costs their writers, and a transaction beside a command
 #   make bench-sites [ARGS="…"]     latency from each of some distant sites, in each ordering (root)
 #   make bench-pauses [ARGS="…"]    each site's own pause when another dies: in one shard, in home shards, with registers (root)
+#   make bench-byzantine [PARTS=…]  four members that need not trust each other: throughput, latency, failover, liars
 #   make bench-failover [ARGS="…"]  the longest gap when the sequencer is killed or stopped, over 15 runs
 #   make bench-quorums [ARGS="…"]   small second-phase quorums beside majorities
 #   make bench-votes [ARGS="…"]     votes to everybody first beside votes to the sequencer first, by number of members
@@ -28,7 +29,7 @@
 #   make compare [ARGS="…"]         redis and etcd beside Trireme
 #   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   a bare program of the same work beside Trireme, by turns
 
-.PHONY: bench-moves bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-pauses bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
+.PHONY: bench-moves bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-pauses bench-byzantine bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
   bench-yardstick bench-shards bench-c bench-typed bench-exchange bench-encryption bench-remote bench-instructions bench-turns bench-check bench-block-requests bench-compression
 bench-network: build
 	Benchmarks/network/$(if $(ARGS),run $(ARGS),conditions.py $(ROWS))
@@ -41,6 +42,10 @@ bench-moves: build
 
 bench-sites: build
 	Benchmarks/network/sites $(ARGS)
+bench-byzantine:
+	Tools/build 'the load of Byzantine members' --product byzantine-load
+	.build/release/byzantine-load .build/byzantine-bench $(PARTS)
+
 bench-pauses:
 	Tools/build 'the load of sites' --product site-load
 	Benchmarks/network/pauses.py $(ARGS)

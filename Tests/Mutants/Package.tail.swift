@@ -9,12 +9,15 @@ package.targets.append(
 package.targets.append(
     .executableTarget(
         name: "walks", dependencies: ["TriremeExplorer"], path: "Tests/Mutants/Walks", swiftSettings: settings))
+// The switch is in TriremeCore.
+package.targets.first { $0.name == "TriremeByzantineCore" }?.dependencies.append("TriremeCore")
 package.products = []
 do {
     var needed: Set<String> = [
         "seeds", "explorations", "walks", "TriremeCoreTests", "TriremeStorageTests", "TriremeRuntimeTests",
         "TriremeServiceTests", "TriremeSimulatorTests", "TriremeTests", "TriremeTransportTests", "TriremeAdminTests",
         "TriremeCLITests", "TriremeClientTests", "TriremeEncryptionTests", "TriremeShardsTests", "TriremeExplorerTests",
+        "TriremeByzantineTests",
     ]
     var packages: Set<String> = []
     var before = -1

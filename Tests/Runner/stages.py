@@ -67,7 +67,7 @@ REGULAR: list[Stage] = [
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{ENGINE_PARTS}|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
     *scripts("chaos network switch daemons faults strangers sites cards", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
-             "recover returning replacing shards moves comparing contained c-library operable container simulator", "processes"),
+             "recover returning replacing shards moves comparing contained c-library operable container simulator consortium", "processes"),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),
     Stage("lint", "make lint mutants-check", Load.COMPUTES),
     Stage("docs", "Tests/links-in-docs.py && Tests/names-in-docs.py && Tests/capabilities.py", Load.COMPUTES, ("build",)),
@@ -83,6 +83,7 @@ LONG: list[Stage] = [
     slow("lossy-upgrade", "Tests/EndToEnd/switch.sh 44b896a4", "build"),
     slow("upgrade-shards", "Tests/EndToEnd/upgrade-shards.sh", "build"),
     slow("registers", "Tests/EndToEnd/registers.sh; .build/release/trireme simulate --registers --seeds 2000", "build"),
+    slow("byzantine", "Tests/EndToEnd/consortium-links.sh; .build/release/trireme simulate --byzantine --seeds 100000", "build"),
     slow("upgrade-directory", "Tests/EndToEnd/upgrade-directory.sh", "build"),
     slow("filesystems", "Tests/EndToEnd/filesystems.sh", "build"),
     slow("growing", "Tests/EndToEnd/growing.sh", "build"),

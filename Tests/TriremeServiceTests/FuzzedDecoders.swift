@@ -23,6 +23,8 @@ enum FuzzedDecoder: String, CaseIterable {
     case compressedBatch = "compressed-batch"
     case clientMessages = "client-messages"
     case replicaMessages = "replica-messages"
+    case byzantineMessages = "byzantine-messages"
+    case byzantineFiles = "byzantine-files"
 
     /// Where to begin: what is taken apart far enough for its parts to be changed.
     var examples: [[UInt8]] {
@@ -46,6 +48,8 @@ enum FuzzedDecoder: String, CaseIterable {
         case .compressedBatch: [exampleCompressedBatch]
         case .clientMessages: [exampleClientMessages]
         case .replicaMessages: [exampleReplicaMessages]
+        case .byzantineMessages: exampleByzantineMessages
+        case .byzantineFiles: exampleByzantineFiles
         case .keyFile: [Array(exampleKeyFile.utf8)]
         case .daemonFrames: [exampleDaemonFrames]
         case .clusterFile:
@@ -64,6 +68,8 @@ enum FuzzedDecoder: String, CaseIterable {
         case .compressedBatch: takeCompressedBatch(bytes)
         case .clientMessages: takeClientMessages(bytes)
         case .replicaMessages: takeReplicaMessages(bytes)
+        case .byzantineMessages: takeByzantineMessages(bytes)
+        case .byzantineFiles: takeByzantineFile(bytes)
         case .resp: takeRequests(bytes)
         case .respLogin: takeRequestsWithoutSecret(bytes)
         case .usersFile: _ = try? UsersFile(text: String(decoding: bytes, as: UTF8.self), path: "users")

@@ -82,6 +82,8 @@ struct Simulate: ParsableCommand {
     var switches: Bool = false
     @Flag(help: "Run the registers instead, through crashes, lost disks, lost messages and changes of their keepers.")
     var registers: Bool = false
+    @Flag(help: "Run members that need not trust each other instead, with twins and other liars among them.")
+    var byzantine: Bool = false
     @Option(help: ArgumentHelp("With --crash-points: try every n-th boundary (default: 1).", valueName: "n"))
     var every = 1
     @Option(help: ArgumentHelp("Run new seeds for so long, then say which situations were met.", valueName: "seconds"))
@@ -122,6 +124,11 @@ struct Simulate: ParsableCommand {
         }
         if linkSets { throw ExitCode(searchLinkSets()) }
         if registers { throw ExitCode(runRegisters()) }
+        if byzantine {
+            let count = seeds ?? (seed == nil ? 1_000 : 1)
+            throw ExitCode(
+                ByzantineSeeds.run(first: seed ?? 1, count: count, jobs: threads, trace: trace, keepGoing: keepGoing))
+        }
         if let soak { throw ExitCode(try runSoak(seconds: soak)) }
         if let corpus { throw ExitCode(try replay(corpus)) }
         var code: Int32 = 0

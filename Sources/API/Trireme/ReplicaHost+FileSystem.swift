@@ -5,7 +5,7 @@ import TriremeStorage
 extension ReplicaHost {
     /// Refuses a data directory or a log device in memory for ``Configuration/Durability/disk``: they accept every request for durable writes, so
     /// nothing later would notice. ``Configuration/allowMemoryFileSystem`` permits it, and a warning remains.
-    static func checkFileSystem(
+    package static func checkFileSystem(
         _ configuration: Configuration, dataDirectory: String, logDevice: String?, logger: Logger
     ) throws(TriremeError) {
         guard configuration.durability == .disk else { return }

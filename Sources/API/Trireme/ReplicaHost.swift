@@ -387,7 +387,7 @@ package final class ReplicaHost: Sendable {
 }
 
 extension TriremeError {
-    init(_ error: RuntimeError) { self.init(Code(error.code), error.description, cause: error) }
+    package init(_ error: RuntimeError) { self.init(Code(error.code), error.description, cause: error) }
 }
 
 extension TriremeError.Code {

@@ -24,6 +24,11 @@ public struct ServiceContext<Service: ReplicatedService>: ~Copyable {
     /// It is `nil` for a local client, without a users file, below cluster version 19, and in timers and transactions. So grant `nil` no rights.
     public var user: String? { userMark?.text }
 
+    /// The member that has signed the command, where a `ByzantineReplica` runs the service. Check what that member may do.
+    ///
+    /// It is `nil` at every other kind of replica, and in timers. So grant `nil` no rights.
+    public var member: Int? { runtime.takeUnretainedValue().member }
+
     @usableFromInline var userMark: UserMark?
     @usableFromInline var runtime: Unmanaged<ServiceRuntime<Service>>
     @usableFromInline let events: UnsafeMutablePointer<EventWriter>

@@ -35,6 +35,12 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
     public mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
         service.apply(batch, with: runtime, replies: &replies)
     }
+    /// The same for commands that this member has signed.
+    package mutating func apply(_ batch: borrowing CommandBatch, of member: Int, replies: inout ReplyWriter) {
+        runtime.member = member
+        apply(batch, replies: &replies)
+        runtime.member = nil
+    }
     /// Answers the queries that decode, and refuses the others.
     public func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {
         service.answer(queries, with: runtime, replies: &replies)
@@ -59,9 +65,12 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
     }
 
     /// Writes the whole state at once.
-    public func snapshot(to writer: inout SnapshotWriter) throws {
+    public func snapshot(to writer: inout SnapshotWriter) throws { try snapshot(to: &writer, sorts: false) }
+
+    /// - Parameter sorts: members with equal states then write equal bytes.
+    package func snapshot(to writer: inout SnapshotWriter, sorts: Bool) throws {
         let start = writer.byteCount
-        try runtime.wires.state.write(service, to: &writer)
+        try runtime.wires.state.write(service, to: &writer, sorts: sorts)
         try runtime.timers.write(to: &writer)
         try TypedParticipant.write(runtime.participant.copy, to: &writer)
         guard runtime.terms.provesSnapshots, writer.byteCount - start <= 2 * FrozenService<Service>.largeBytes else {

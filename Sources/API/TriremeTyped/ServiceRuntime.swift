@@ -25,6 +25,8 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     package var oldestVersion: Int { Service.oldestVersion }
     package var oldestOpenVote: Int? { participant.core.openVotes.map(\.version).min() }
     package var awaitsMigration: Bool = false
+    /// See ``ServiceContext/member``.
+    var member: Int?
     private var omittedEvents: Int = 0
 
     init(_ wires: ServiceWires<Service>, initialDigest: UInt64, signal: ShardSignal?) {

@@ -19,6 +19,11 @@ extension Configuration {
     /// Checks every rule.
     /// - Throws: ``TriremeError/Code/invalidConfiguration`` for the first one that is broken.
     public func validate() throws(TriremeError) {
+        if shards.isEmpty, members.contains(where: { $0.publicKey != nil }) {
+            try validateMembers(most: Limits.members)
+            return try validateSettings()
+        }
+        try refusePublicKeys()
         guard !shards.isEmpty else {
             _ = try validatedQuorums()
             return
@@ -28,8 +33,17 @@ extension Configuration {
         try ShardRules(self).check()
     }
 
+    /// An operator who lists public keys expects members that need not trust each other.
+    private func refusePublicKeys() throws(TriremeError) {
+        guard let member = members.first(where: { $0.publicKey != nil }) else { return }
+        throw Self.invalid(
+            "members: member \(member.id) has a publicKey, and this runs members that trust each other: "
+                + "run a ByzantineReplica without shards, or take the keys out")
+    }
+
     /// Checks every rule. Returns the quorums of the founders.
     package func validatedQuorums() throws(TriremeError) -> Quorums {
+        try refusePublicKeys()
         guard shards.isEmpty else {
             throw Self.invalid(
                 "shards is set, and this runs or describes one order: start the host with a ShardHost or trireme serve, or use one shard's "

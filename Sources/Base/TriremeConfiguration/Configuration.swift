@@ -41,6 +41,8 @@ public struct Configuration: Sendable, Equatable {
         public var disks: [String] = []
         /// With ``Configuration/shards``: the TCP port at which remote clients and other hosts begin. Shard s serves them 1 + s above it.
         public var clientPort: UInt16?
+        /// What `trireme keygen --member` has printed for this member. Only a `ByzantineReplica` takes it, and needs it of every member.
+        public var publicKey: String?
         /// In a shard's configuration: the TCP port for the remote clients of that shard.
         package var shardPort: UInt16?
 

@@ -34,7 +34,7 @@ struct trm_ring {
     int enter_descriptor;            // the ring's descriptor, or its registered index
     unsigned enter_flags;            // IORING_ENTER_REGISTERED_RING, or 0
     bool has_files;
-    uint64_t sockets;                // a bit for each registered file that is one, of the first 64
+    uint64_t sockets[4];             // a bit for each registered file that is one, of the first 256
     uintptr_t region_base;
     uint64_t region_bytes;           // 0: none registered
     trm_buffers *buffers;

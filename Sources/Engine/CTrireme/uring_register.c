@@ -13,11 +13,12 @@
 #include "threads_private.h"
 
 void trm_ring_note_file(trm_ring *ring, unsigned index, int descriptor) {
-    if (index >= 64) return;
+    if (index >= 8 * sizeof ring->sockets) return;
     struct stat status;
     bool is_socket = descriptor >= 0 && fstat(descriptor, &status) == 0 &&  // not a site: it was just registered
                      S_ISSOCK(status.st_mode);
-    ring->sockets = (ring->sockets & ~(1ull << index)) | (uint64_t)is_socket << index;
+    uint64_t *word = &ring->sockets[index / 64];
+    *word = (*word & ~(1ull << index % 64)) | (uint64_t)is_socket << index % 64;
 }
 
 int trm_ring_register_files(trm_ring *ring, const int *descriptors, unsigned count) {

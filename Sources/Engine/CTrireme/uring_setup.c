@@ -175,8 +175,8 @@ int trm_uring_create(trm_ring *ring, const trm_ring_options *options, char *mess
 /// replica that starts at once would find it taken. Other files stay, since writes may still be under way: the lock of the data
 /// directory has to outlive them.
 void trm_uring_release_sockets(trm_ring *ring) {
-    for (unsigned i = 0; i < 64; i++) {
-        if (!(ring->sockets >> i & 1)) continue;
+    for (unsigned i = 0; i < 8 * sizeof ring->sockets; i++) {
+        if (!(ring->sockets[i / 64] >> i % 64 & 1)) continue;
         struct io_uring_sync_cancel_reg all = {
             .fd = (int)i,
             .flags = IORING_ASYNC_CANCEL_FD | IORING_ASYNC_CANCEL_FD_FIXED | IORING_ASYNC_CANCEL_ALL,
@@ -190,7 +190,7 @@ void trm_uring_release_sockets(trm_ring *ring) {
         io_uring_enter2((unsigned)ring->enter_descriptor, 0, 0, flags, NULL, 0);  // not a site: it may fail
         io_uring_register_files_update(&ring->uring, i, &none, 1);  // not a site: it may fail
     }
-    ring->sockets = 0;
+    memset(ring->sockets, 0, sizeof ring->sockets);
 }
 
 void trm_uring_destroy(trm_ring *ring) {

@@ -15,6 +15,9 @@ struct Keygen: ParsableCommand {
 
             To rotate a cluster's key, --add a secret, copy the file to every member and send each replica SIGHUP. When \
             trireme status shows that all use the new secret, --remove the old one in the same way.
+
+            Where members need not trust each other, each makes a key of its own with --member, and gives the others only the \
+            public key that this prints.
             """)
 
     @Argument(help: ArgumentHelp("The key file.", valueName: "file"))
@@ -30,8 +33,15 @@ struct Keygen: ParsableCommand {
             "The new secret's cipher. Choose chacha20-poly1305 if some member's processor has no AES instructions.",
             valueName: "name"))
     var cipher: Cipher?
+    @Flag(
+        help: "Make one member's own key, for a ByzantineReplica, and print its public key. With --list, only print it."
+    )
+    var member: Bool = false
 
     func validate() throws {
+        guard !member || !add && remove == nil && cipher == nil else {
+            throw ValidationError("a member has one key, which never changes: leave out --add, --remove and --cipher")
+        }
         guard [add, remove != nil, list].count(where: \.self) <= 1 else {
             throw ValidationError("--add, --remove and --list are steps of their own: give one of them")
         }
@@ -42,6 +52,11 @@ struct Keygen: ParsableCommand {
 
     func run() throws {
         do {
+            if member {
+                let key = list ? try MemberKey(path: path) : MemberKey()
+                if !list { try key.create(at: path) }
+                return Terminal.say(key.publicKey.description)
+            }
             let keys: KeyFile
             if add {
                 keys = try KeyFile.addSecret(to: path, cipher: cipher)

@@ -2,6 +2,7 @@
 #include "encryption.h"
 
 #include <CNIOBoringSSL_aead.h>
+#include <CNIOBoringSSL_curve25519.h>
 #include <CNIOBoringSSL_digest.h>
 #include <CNIOBoringSSL_err.h>
 #include <CNIOBoringSSL_evp.h>
@@ -9,6 +10,7 @@
 #include <CNIOBoringSSL_hmac.h>
 #include <CNIOBoringSSL_mem.h>
 #include <CNIOBoringSSL_rand.h>
+#include <CNIOBoringSSL_sha.h>
 #include <stdlib.h>
 
 enum { KEY_BYTES = 32, NONCE_BYTES = 12 };
@@ -96,4 +98,28 @@ void trm_hmac_sha256(const void *key, size_t key_bytes, const void *message, siz
 void trm_pbkdf2_sha256(const void *password, size_t password_bytes, const void *salt, size_t salt_bytes,
                        uint32_t rounds, void *hash) {
     must(PKCS5_PBKDF2_HMAC(password, password_bytes, salt, salt_bytes, rounds, EVP_sha256(), TRM_HASH_BYTES, hash));
+}
+
+void trm_sha256(const void *first, size_t first_bytes, const void *second, size_t second_bytes, void *hash) {
+    SHA256_CTX context;
+    must(SHA256_Init(&context) && SHA256_Update(&context, first, first_bytes) &&
+         SHA256_Update(&context, second, second_bytes) && SHA256_Final(hash, &context));
+}
+
+void trm_ed25519_pair(const void *seed, void *public_key, void *private_key) {
+    ED25519_keypair_from_seed(public_key, private_key, seed);
+}
+
+void trm_ed25519_sign(const void *private_key, const void *hash, void *signature) {
+    must(ED25519_sign(signature, hash, TRM_HASH_BYTES, private_key));
+}
+
+bool trm_ed25519_verify(const void *public_key, const void *hash, const void *signature) {
+    return ED25519_verify(hash, TRM_HASH_BYTES, signature, public_key);
+}
+
+void trm_x25519_public(const void *private_key, void *public_key) { X25519_public_from_private(public_key, private_key); }
+
+bool trm_x25519(const void *private_key, const void *public_key, void *secret) {
+    return X25519(secret, private_key, public_key);
 }

@@ -17,6 +17,13 @@ package enum Cryptography {
         one.count == other.count && trm_equal_secrets(one, other, one.count)
     }
 
+    /// SHA-256 of two pieces, one after the other. It writes ``hashBytes``.
+    package static func sha256(
+        _ first: UnsafeRawBufferPointer, _ second: UnsafeRawBufferPointer, into hash: UnsafeMutableRawPointer
+    ) {
+        trm_sha256(first.baseAddress, first.count, second.baseAddress, second.count, hash)
+    }
+
     /// HMAC-SHA-256.
     package static func hmac(key: [UInt8], _ message: [UInt8]) -> [UInt8] {
         var hash = [UInt8](repeating: 0, count: hashBytes)

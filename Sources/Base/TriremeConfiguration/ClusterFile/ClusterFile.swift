@@ -140,6 +140,7 @@ package enum ClusterFile {
                     adminAddress: member.string("adminAddress"), benchAddress: member.string("benchAddress"),
                     site: member.string("site")))
             list[place].role = try member.choice("role", default: MemberRole.voter)
+            list[place].publicKey = member.string("publicKey")
             list[place].logDevice = member.string("logDevice")
             list[place].clientPort = try member.port("clientPort")
             list[place].disks = member.strings("disks")

@@ -15,7 +15,7 @@ package enum ClusterFileText {
             }
             for (name, address) in [
                 ("adminAddress", member.adminAddress), ("benchAddress", member.benchAddress), ("site", member.site),
-                ("logDevice", member.logDevice),
+                ("logDevice", member.logDevice), ("publicKey", member.publicKey),
             ] {
                 if let address { parts.append(JSON.Member(name: name, value: .string(address))) }
             }

@@ -26,6 +26,7 @@ enum ClusterSchema {
         ("members.*.adminAddress", .string, false),
         ("members.*.benchAddress", .string, false),
         ("members.*.site", .string, false),
+        ("members.*.publicKey", .string, false),
         ("members.*.logDevice", .string, false),
         ("members.*.pollLogDevice", .boolean, false),
         ("members.*.clientPort", .integer, false),

@@ -13,12 +13,17 @@ extension Wire {
     ///
     /// - Throws: `SnapshotError` if the writer is full, or ``WireError`` if ``read(from:)`` could not read the value.
     public func write(_ value: Value, to writer: inout SnapshotWriter) throws {
+        try write(value, to: &writer, sorts: false)
+    }
+
+    /// - Parameter sorts: equal values then give equal bytes in every process.
+    package func write(_ value: Value, to writer: inout SnapshotWriter, sorts: Bool) throws {
         var buffer = WireBuffer()
         var isEncoded = false
         try Nesting.deepen { levels in
             buffer.count = 0
             return withUnsafeMutablePointer(to: &buffer) { buffer in
-                var encoder = ValueEncoder(into: buffer, levels: levels, sorts: false)
+                var encoder = ValueEncoder(into: buffer, levels: levels, sorts: sorts)
                 isEncoded = withUnsafePointer(to: value) { encoder.encodeItem($0, plan) }
                 return !encoder.isTooDeep
             }

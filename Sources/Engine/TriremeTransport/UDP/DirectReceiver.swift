@@ -89,7 +89,7 @@ struct DirectReceiver: ~Copyable {
             }
         }
         if result != -EAGAIN { counters.receiveErrors &+= 1 }
-        let token = TransportToken.make(.readable, role.rawValue)
+        let token = TransportToken.make(.readable, role.rawValue, file: file)
         isWaiting = result == -EAGAIN && credit > 0 && trm_ring_await_datagram(ring, file, token) == 0
         if !isWaiting { handBack(to: &receiver) }
         return nil

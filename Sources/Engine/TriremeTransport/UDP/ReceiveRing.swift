@@ -48,7 +48,7 @@ struct ReceiveRing: ~Copyable {
         self.strideBytes = strideBytes
         buffers = made
         capacity = size
-        token = TransportToken.make(.receive, index)
+        token = TransportToken.make(.receive, index, file: file)
         shape =
             UInt32(TRM_RECEIVE_SOURCE) | (joined ? UInt32(TRM_RECEIVE_SEGMENTS) : 0)
             | (timed ? UInt32(TRM_RECEIVE_TIME) : 0)

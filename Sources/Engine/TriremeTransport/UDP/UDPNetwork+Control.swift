@@ -146,7 +146,7 @@ extension UDPNetwork {
             } else {
                 (options.firstFile + UInt32(Sockets.Role.unicast.rawValue), UInt32(0))
             }
-        let token = TransportToken.make(.sendControl, slot)
+        let token = TransportToken.make(.sendControl, slot, file: options.firstFile)
         guard trm_ring_sendmsg(ring, file, controlSlots.header(slot), flags, token) == 0 else {
             controlSlots.release(slot)
             counters.controlSendsDropped &+= 1

@@ -47,10 +47,22 @@ struct OpenBuffer {
 }
 
 extension UDPNetwork {
-    public mutating func next() -> Arrival? {
+    public mutating func next() -> Arrival? { next { true } }
+
+    /// For a sender that is not trusted. Each message counts, also one that the transport answers or drops by itself.
+    package mutating func next(messagesLeft: inout Int) -> Arrival? {
+        next {
+            messagesLeft -= 1
+            return messagesLeft >= 0
+        }
+    }
+
+    @inline(__always)
+    private mutating func next(while goesOn: () -> Bool) -> Arrival? {
         if let token = sent.pop() { return .sent(token: token) }
         while true {
             while let open = current, open.rest > 0 {
+                guard goesOn() else { return nil }
                 if let arrival = judge(open) { return arrival }
             }
             if let done = current, done.number >= 0 { recycle(done.role, done.number) }
@@ -237,7 +249,8 @@ extension UDPNetwork {
             if reply.boot == probes.boot {
                 peerSockets.noteReply(of: from, unicastProbe: reply.heard[Int(ProbeWay.unicast.rawValue)], now: now)
                 // Multicast arrives and this socket's flow does not, so the member misses its receipts. Another port may take another link.
-                if packets != nil, reply.lacksUnicast { renewSocket(.control, to: from) }
+                // Members that join no groups never say that, unless they lie.
+                if packets != nil, reply.lacksUnicast, options.joinedLanes != 0 { renewSocket(.control, to: from) }
             }
         } else if kind == .rateAdvice, let advice = RateAdvice(reading: body.bytes) {
             advised.pacer.advised(advice.rates[options.origin.me.index], by: from, now: now)

@@ -136,9 +136,8 @@ extension UDPNetwork {
         let own = member.flatMap { peerSockets.fileForBatches(to: $0, now: now) }
         let (file, flags) =
             own.map { ($0, PeerSockets.flags) } ?? (options.firstFile + UInt32(Sockets.Role.transmit.rawValue), 0)
-        guard trm_ring_sendmsg(ring, file, batchSlots.header(slot), flags, TransportToken.make(kind, slot)) != 0 else {
-            return true
-        }
+        let token = TransportToken.make(kind, slot, file: file)
+        guard trm_ring_sendmsg(ring, file, batchSlots.header(slot), flags, token) != 0 else { return true }
         batchSlots.release(slot)
         return false
     }

@@ -50,6 +50,19 @@ void trm_hmac_sha256(const void *_Nullable key, size_t key_bytes, const void *_N
 void trm_pbkdf2_sha256(const void *_Nullable password, size_t password_bytes, const void *_Nullable salt,
                        size_t salt_bytes, uint32_t rounds, void *hash);
 
+/// SHA-256 of two pieces, one after the other. Writes TRM_HASH_BYTES.
+void trm_sha256(const void *_Nullable first, size_t first_bytes, const void *_Nullable second, size_t second_bytes,
+                void *hash);
+/// Derives an Ed25519 pair from a seed of 32 bytes: a public key of 32 bytes, and a private one of 64.
+void trm_ed25519_pair(const void *seed, void *public_key, void *private_key);
+/// Signs a hash of TRM_HASH_BYTES. Writes 64 bytes.
+void trm_ed25519_sign(const void *private_key, const void *hash, void *signature);
+bool trm_ed25519_verify(const void *public_key, const void *hash, const void *signature);
+/// The X25519 keys and their shared secret have 32 bytes each.
+void trm_x25519_public(const void *private_key, void *public_key);
+/// Returns false for a public key with which the secret would be known to all.
+bool trm_x25519(const void *private_key, const void *public_key, void *secret);
+
 #pragma clang assume_nonnull end
 
 #endif

@@ -53,10 +53,13 @@ struct RegisterDuty: Sendable {
         }
         // ◆ The scan has followed a higher epoch, which may be that of another directory. So a sweep has copied nothing.
         if case let newest = try await node.newestEpoch(), newest > keepers.epoch {
-            if keepers.isGathering {
-                try await change(keepers) { next, _ in next.beginGathering(at: me, above: newest) }
+            guard keepers.isGathering else {
+                guard try await base.proposer.newest().records.registers == keepers else { return }
+                throw TriremeError(
+                    .unavailable,
+                    "the registers have keepers that the directory does not know: run trireme host recover")
             }
-            return
+            return try await change(keepers) { next, _ in next.beginGathering(at: me, above: newest) }
         }
         if keepers.isGathering {
             found.raiseTokens(wallClock: RegisterNode.wallClock())
@@ -119,10 +122,11 @@ struct RegisterDuty: Sendable {
         }
         // An old directory may have returned after a recovery. A read then learns an epoch that no directory has any more.
         _ = try? await node.call("probe", timeout: .seconds(1), edit: nil)
-        let isOutrun = try await node.newestEpoch() > base.proposer.newest().records.registers?.epoch ?? .max
-        guard isOutrun || !KeeperQuorum(majoritiesOf: [needed]).isMet(by: answering) else { return false }
+        let (heard, isLost) = (try await node.newestEpoch(), !KeeperQuorum(majoritiesOf: [needed]).isMet(by: answering))
+        guard isLost || heard > keepers.epoch else { return false }
         try await base.proposer.change { [me = node.me] directory in
             guard let newest = directory.records.registers, newest.present == keepers.present,
+                isLost || heard > newest.epoch,
                 !newest.isGathering || newest.next != [me]
             else { return }
             directory.records.registers?.beginGathering(at: me, above: RegisterNode.wallClock())

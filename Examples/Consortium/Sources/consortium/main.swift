@@ -1,0 +1,63 @@
+// One firm's member of a shared ledger. It answers each line of its input with one line.
+import Foundation
+import TriremeByzantine
+
+func say(_ line: String) { FileHandle.standardOutput.write(Data((line + "\n").utf8)) }
+
+func fail(_ message: String) -> Never {
+    FileHandle.standardError.write(Data("consortium: \(message)\n".utf8))
+    exit(1)
+}
+
+/// Books 1 to each account, a thousand in each call, and eight calls at a time.
+func fill(accounts: Int, at replica: ByzantineReplica<Ledger>) async throws {
+    try await withThrowingDiscardingTaskGroup { group in
+        for task in 0..<8 {
+            group.addTask {
+                for first in stride(from: 1_000 * task, to: accounts, by: 8_000) {
+                    let commands = (first..<min(first + 1_000, accounts)).map {
+                        Ledger.Command.book(account: $0, amount: 1)
+                    }
+                    for reply in try await replica.submit(contentsOf: commands) { _ = try reply.get() }
+                }
+            }
+        }
+    }
+}
+
+func answer(_ words: [String], at replica: ByzantineReplica<Ledger>) async throws -> String {
+    let numbers = words.dropFirst().compactMap { Int($0) }
+    switch (words.first, words.count) {
+    case ("book", 3) where numbers.count == 2:
+        return "\(try await replica.submit(.book(account: numbers[0], amount: numbers[1])))"
+    case ("balance", 2) where numbers.count == 1: return "\(try await replica.query(numbers[0]))"
+    case ("fill", 2) where numbers.count == 1:
+        try await fill(accounts: numbers[0], at: replica)
+        return "done"
+    case ("status", 1): return replica.status.description.replacing("\n", with: " | ")
+    case ("backup", 2): return "slot \(try await replica.backup(to: words[1]))"
+    default: return "error: the lines are book ACCOUNT AMOUNT, balance ACCOUNT, fill COUNT, status and backup FILE"
+    }
+}
+
+func serve(_ words: [String]) async throws(TriremeError) {
+    let options = Array(words.dropFirst(4))
+    let restores = options.first == "--restore" && options.count == 3
+    guard words.count >= 4, let id = Int(words[2]), restores || [[], ["--format"], ["--join"]].contains(options) else {
+        fail(
+            "the arguments are CLUSTER-FILE ID DIRECTORY, and then perhaps --format, --join or --restore BACKUP ITS-CLUSTER-FILE"
+        )
+    }
+    let backup = restores ? try ByzantineBackup(path: options[1], of: Configuration(file: options[2])) : nil
+    let replica = try await ByzantineReplica(
+        Configuration(file: words[1]), id: id, dataDirectory: words[3], format: restores || options == ["--format"],
+        joins: options == ["--join"], backup: backup, service: Ledger(), onFailure: { fail($0.message) })
+    say("started")
+    while let line = readLine() {
+        let words = line.split(whereSeparator: \.isWhitespace).map(String.init)
+        do { say(try await answer(words, at: replica)) } catch { say("error: \(error)") }
+    }
+    replica.stop()
+}
+
+do { try await serve(CommandLine.arguments) } catch { fail(error.message) }

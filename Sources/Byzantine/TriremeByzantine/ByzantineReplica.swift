@@ -1,0 +1,260 @@
+// What a service embeds where the members need not trust each other (docs/coding/byzantine.md).
+import CTrireme
+import Logging
+import TriremeByzantineCore
+
+/// One of four or seven members, of which one or two may do anything. The others still agree, and go on.
+///
+/// ```swift
+/// let replica = try await ByzantineReplica(configuration, id: 0, dataDirectory: directory, format: true, service: Ledger())
+/// let balance = try await replica.submit(.book(account: 7, amount: 100))
+/// ```
+///
+/// A liar can submit any command. So the service has to check `ServiceContext.member`, and must not trap on any value.
+public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
+    /// The service goes to the member's thread, and stays there.
+    private struct Sent: @unchecked Sendable { let service: Service }
+    /// Members with other types would decode a liar's command differently. Every signature covers this layout, so its names never change.
+    private struct AllTypes {
+        let messages: (Service.Command, Service.Reply, Service.Query, Service.Answer, Service.Event)
+        let state: Service
+    }
+
+    private let thread: MemberThread
+    private let coder: ServiceCoder<Service>
+    private var shared: MemberShare { thread.shared }
+
+    /// Opens the data directory, recovers from it, and joins the others.
+    ///
+    /// - Parameters:
+    ///   - configuration: with a `publicKey` for each member, and this member's own `keyFile`.
+    ///   - format: makes the directory of a member of a new cluster. Pass it once, and never after a loss.
+    ///   - joins: makes the directory of a member that has lost its own. The member fetches a snapshot, and then votes again.
+    ///   - backup: with `format`, the state with which the new cluster begins.
+    ///   - service: in its initial state, the same at every member.
+    ///   - onFailure: called if the member ends by itself, as when its disk fails.
+    /// - Throws: also `invalidConfiguration` or `invalidArgument` for a setting or a kind of service that is not offered, by its name.
+    public init(
+        _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool = false, joins: Bool = false,
+        backup: ByzantineBackup? = nil, service: consuming sending Service, logger: Logger = Logger(label: "trireme"),
+        onFailure: (@Sendable (TriremeError) async -> Void)? = nil
+    ) async throws(TriremeError) {
+        try await self.init(
+            configuration, id: id, dataDirectory: dataDirectory, format: format, joins: joins, backup: backup,
+            service: service,
+            logger: logger, onFailure: onFailure, filter: nil)
+    }
+
+    /// - Parameter filter: makes a liar of the member.
+    package init(
+        _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool, joins: Bool,
+        backup: ByzantineBackup?,
+        service: consuming sending Service, logger: Logger, onFailure: (@Sendable (TriremeError) async -> Void)?,
+        filter: (@Sendable (Signer) -> any MessageFilter)?
+    ) async throws(TriremeError) {
+        let (coder, sent) = (try ServiceCoder<Service>(), Sent(service: service))
+        let versions = try Self.versions(of: sent.service)
+        try Self.check(format: format, joins: joins, backup, for: configuration.clusterID)
+        let layout = (TransactionCoding.wire() as Wire<AllTypes>).typeLayout
+        let types = (TransactionCoding.wire() as Wire<[TypeLayout.Node]>).encode(layout.nodes)
+        let setup = try await awayFromTasks {
+            Result { () throws(TriremeError) in try MemberSetup(configuration, id: id, types: types, versions: versions)
+            }
+        }.get()
+        try ReplicaHost.checkFileSystem(configuration, dataDirectory: dataDirectory, logDevice: nil, logger: logger)
+        for member in setup.configuration.members where IPv4.parse(member.address) == nil {
+            logger.warning(
+                "members: \"\(member.address)\" cannot be looked up, so member \(member.id) is not heard until the next start"
+            )
+        }
+        let shared = try MemberShare(setup, logger: logger)
+        self.coder = coder
+        thread = try await MemberThread(shared, onFailure: onFailure) { (started) throws(TriremeError) in
+            let runner = TypedRunner(sent.service, wires: coder.wires, shared)
+            defer { runner.end() }
+            try MemberReactor(shared, runner, filter: filter?(setup.signer))
+                .run(
+                    at: dataDirectory, format ? .founding : joins ? .joining : .again, backup: backup, started: started)
+        }
+    }
+
+    private static func versions(of service: Service) throws(TriremeError) -> ClosedRange<UInt64> {
+        guard !(Service.self is any ShardedService.Type) else {
+            throw TriremeError(
+                .invalidArgument,
+                "\(Service.self) is a ShardedService, and shards and their transactions are not offered where members need not trust each other: "
+                    + "make it a plain ReplicatedService")
+        }
+        guard service.newestVersion == .min, Service.oldestVersion >= 1, Service.oldestVersion <= Service.newestVersion
+        else {
+            throw TriremeError(
+                .invalidArgument,
+                "\(Service.self) needs a static newestVersion that is at least its oldestVersion, and at least 1: correct them"
+            )
+        }
+        return UInt64(Service.oldestVersion)...UInt64(Service.newestVersion)
+    }
+
+    private static func check(format: Bool, joins: Bool, _ backup: ByzantineBackup?, for cluster: ClusterID)
+        throws(TriremeError)
+    {
+        let mistake =
+            format && joins
+            ? "format founds a cluster, and joins returns to one: pass one of them"
+            : backup != nil && !format
+                ? "a backup only founds a new cluster: pass format with it, or leave it out"
+                : backup?.cluster == cluster
+                    ? "the backup is of this clusterID, whose signatures must not count again: give the new cluster a new one"
+                    : nil
+        if let mistake { throw TriremeError(.invalidArgument, mistake) }
+    }
+
+    private func run(_ work: Request.Work, timeout: Duration?) async throws(TriremeError) -> Request.Outcome {
+        let refusal = shared.setup.configuration.refuseAfterMilliseconds
+        let limit = (timeout ?? (refusal > 0 ? .milliseconds(refusal) : nil)).map {
+            max($0, .zero).attoseconds / 1_000_000_000
+        }
+        let deadline = limit.map { UInt64(clamping: $0 + Int128(trm_monotonic_nanoseconds())) } ?? .max
+        defer { extendLifetime(thread) }
+        return try await Request(work, deadline: deadline).run(in: shared.inbox)
+    }
+
+    private func position(_ place: OrderPosition) -> CommandPosition {
+        CommandPosition(cluster: shared.setup.configuration.clusterID, slot: place.slot, index: place.index)
+    }
+
+    // MARK: Commands
+
+    /// Submits one command and waits for its reply. A quorum has it on disk by then.
+    ///
+    /// - Parameter timeout: `nil` stands for `Configuration.refuseAfterMilliseconds`.
+    /// - Throws: `outcomeUnknown` where the command may have been executed. After any other error it was not.
+    @discardableResult public func submit(_ command: Service.Command, timeout: Duration? = nil)
+        async throws(TriremeError) -> Service.Reply
+    {
+        try await submitWithPosition(command, timeout: timeout).reply
+    }
+
+    /// As ``submit(_:timeout:)``, and with the command's position in the order.
+    public func submitWithPosition(_ command: Service.Command, timeout: Duration? = nil) async throws(TriremeError) -> (
+        reply: Service.Reply, position: CommandPosition
+    ) {
+        let outcome = try await run(try work([command]), timeout: timeout)
+        return (try reply(outcome.replies[0], to: command), position(outcome.position))
+    }
+
+    /// Submits commands that are executed one after the other, and waits for all. That is much cheaper than a task for each.
+    ///
+    /// - Returns: for each command its reply, or why the service has refused it.
+    /// - Throws: as ``submit(_:timeout:)``, and `commandTooLarge` where they do not fit into one batch together.
+    public func submit(contentsOf commands: [Service.Command], timeout: Duration? = nil) async throws(TriremeError)
+        -> [Result<
+            Service.Reply, TriremeError
+        >]
+    {
+        guard !commands.isEmpty else { return [] }
+        return zip(try await run(try work(commands), timeout: timeout).replies, commands).map { bytes, command in
+            Result { () throws(TriremeError) in try reply(bytes, to: command) }
+        }
+    }
+
+    private func work(_ commands: [Service.Command]) throws(TriremeError) -> Request.Work {
+        let limit = shared.setup.terms.batchBytes
+        var payload: [UInt8] = []
+        var buffer = WireBuffer()
+        for command in commands where payload.count <= limit {
+            coder.wires.command.withBytes(of: command, using: &buffer) { bytes in
+                withUnsafeBytes(of: UInt32(clamping: bytes.count).littleEndian) { payload += $0 }
+                payload += bytes.prefix(limit)
+                payload += repeatElement(0, count: -bytes.count & 3)
+            }
+        }
+        guard payload.count <= limit else {
+            throw TriremeError(
+                .commandTooLarge,
+                "\(commands.count == 1 ? "the command takes" : "the \(commands.count) commands take") more than the \(limit) bytes that a batch holds, "
+                    + "with 4 for each command: submit less at once")
+        }
+        return .commands(payload, count: commands.count)
+    }
+
+    private func reply(_ bytes: [UInt8]?, to command: Service.Command) throws(TriremeError) -> Service.Reply {
+        guard let bytes else {
+            throw TriremeError(
+                .outcomeUnknown, "the command was executed, and its reply is too large or nests too deep")
+        }
+        if let reply = bytes.withUnsafeBytes({ $0.isEmpty ? nil : coder.wires.reply.value(from: $0) }) { return reply }
+        return try coder.reply(bytes, to: coder.wires.command.encode(command))
+    }
+
+    // MARK: Queries and events
+
+    /// Asks the state at this member. Unless the strength is `.local`, the answer has every command that was acknowledged before, anywhere.
+    public func query(_ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil)
+        async throws(TriremeError)
+        -> Service.Answer
+    {
+        try await queryWithPosition(query, strength, timeout: timeout).answer
+    }
+
+    /// Also returns the position of the state that has answered. The events after it are those that the answer lacks.
+    public func queryWithPosition(
+        _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
+    )
+        async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition)
+    {
+        let bytes = coder.wires.query.encode(query)
+        let outcome = try await run(.query(bytes, isLinearizable: strength != .local), timeout: timeout)
+        guard let answer = outcome.replies.first ?? nil else {
+            throw TriremeError(.invalidArgument, "the answer is too large or nests too deep: ask for less")
+        }
+        return (try coder.answer(answer, to: bytes), position(outcome.position))
+    }
+
+    /// The events after a position, and then each new one. Every honest member gives the same events at the same positions.
+    ///
+    /// A member keeps `feeds.eventBytes` of them in memory, and after a start only those since its snapshot. The sequence throws `trimmed`
+    /// for an earlier position.
+    ///
+    /// - Parameter position: that of the last event that the consumer has; `nil` for all that the cluster ever emitted.
+    public func events(after position: FeedPosition?) -> ByzantineEvents<Service> {
+        ByzantineEvents(store: shared.events, coder: coder, position: position)
+    }
+
+    // MARK: Operation
+
+    /// How this member and the others fare, and who has provably lied.
+    public var status: ByzantineStatus { shared.status.withLock { $0 } }
+
+    /// Has all members take a snapshot, and writes it to a new file once a quorum has signed it. It has every command that was acknowledged before.
+    ///
+    /// - Returns: its slot.
+    @discardableResult public func backup(to path: String, timeout: Duration = .seconds(120)) async throws(TriremeError)
+        -> UInt64
+    {
+        try ByzantineBackup.refuseExisting(path)
+        let end = ContinuousClock.now + timeout
+        var outcome = try await run(.snapshot, timeout: timeout)
+        let first = outcome.position.slot
+        while true {
+            if let snapshot = outcome.snapshot, snapshot.slot >= first {
+                let terms = shared.setup.terms
+                if let failure = await awayFromTasks({ ByzantineBackup.write(snapshot, terms, to: path) }) {
+                    throw failure
+                }
+                return snapshot.slot
+            }
+            // Members ignore a request that comes soon after a snapshot.
+            try? await Task.sleep(for: .milliseconds(100))
+            guard .now < end else {
+                throw TriremeError(
+                    .unavailable,
+                    "no quorum has signed a snapshot in time, so no backup was written: see the member's status")
+            }
+            outcome = try await run(.snapshot, timeout: end - .now)
+        }
+    }
+
+    /// Ends the member at once. Commands in flight get `outcomeUnknown`.
+    public func stop() { thread.stop() }
+}

@@ -1,0 +1,131 @@
+// How a member fares, for the service around it and for its operator.
+import TriremeByzantineCore
+
+/// What one member knows of itself and of the others. It is at most 20 ms old while the member's thread runs.
+public struct ByzantineStatus: Sendable, CustomStringConvertible {
+    /// One member, as this one sees it. A liar may say anything of itself.
+    public struct Member: Sendable {
+        /// Its place in the configuration.
+        public let id: Int
+        /// Whether a status has come from it within the last second.
+        public let isHeard: Bool
+        /// Whether it says that it takes part in its view.
+        public let isVoting: Bool
+        /// The last slot that it says it has decided.
+        public let decidedSlot: UInt64
+        /// What it has signed that no honest member signs; `nil` without such a proof. Honest members pass proofs on, and store them.
+        public let lie: String?
+        /// Its messages that were malformed or had a false signature, since this member's start.
+        public let invalidMessages: UInt64
+        /// Datagrams on its link that did not decrypt or were replayed. Anybody on the network may have sent those.
+        public internal(set) var droppedDatagrams: UInt64 = 0
+    }
+
+    /// The member that tells this.
+    public let id: Int
+    /// Whether it hears a quorum of voting members, and has a sound state.
+    public internal(set) var isReady: Bool = false
+    /// Why it has ended by itself, if it has.
+    public internal(set) var failure: TriremeError?
+    /// It rises by one with each change of the leader.
+    public private(set) var view: UInt64 = 0
+    /// The member that proposes in this view.
+    public private(set) var leader: Int = 0
+    /// It has lost its votes, and casts none. Meanwhile it counts among the faulty members.
+    public private(set) var isRecovering: Bool = false
+    /// The last slot that it knows to be decided.
+    public private(set) var decidedSlot: UInt64 = 0
+    /// The last slot that its service has executed.
+    public private(set) var executedSlot: UInt64 = 0
+    /// The slot of its newest snapshot that a quorum has signed. Its log begins there.
+    public private(set) var stableSlot: UInt64 = 0
+    /// The version of the service that is in force.
+    public private(set) var version: Int = 1
+    /// How long a batch may stay undecided now before it complains of the leader.
+    public private(set) var timeout: Duration = .zero
+    /// Commands of all members, since its start.
+    public internal(set) var executedCommands: UInt64 = 0
+    /// Snapshots that it has fetched from the others, since its start.
+    public private(set) var fetchedSnapshots: UInt64 = 0
+    /// How often its state has differed from the one that a quorum has signed, since its start.
+    public private(set) var divergences: UInt64 = 0
+    /// All members, this one too.
+    public internal(set) var members: [Member] = []
+
+    /// The members that have provably lied.
+    public var liars: [Int] { members.filter { $0.lie != nil }.map(\.id) }
+
+    init(id: Int) { self.id = id }
+    init(_ report: CoreReport, id: Int, quorum: Int) {
+        (self.id, view, leader, isRecovering) = (id, report.view, report.leader, report.isRecovering)
+        (decidedSlot, executedSlot, stableSlot) = (report.decidedSlot, report.executed.slot, report.stableSlot)
+        (version, timeout) = (Int(report.executed.version), .microseconds(report.timeout))
+        (fetchedSnapshots, divergences) = (report.fetchedSnapshots, report.divergences)
+        members = report.members.enumerated().map { id, member in
+            let isHeard = member.silentMicroseconds ?? .max < 1_000_000
+            return Member(
+                id: id, isHeard: isHeard, isVoting: isHeard && member.hasBase, decidedSlot: member.decidedSlot,
+                lie: member.lie.map(Self.sentence), invalidMessages: member.invalidMessages)
+        }
+        isReady = members.count(where: \.isVoting) >= quorum && report.isStateSound && !report.isFetchingSnapshot
+    }
+
+    private static func sentence(_ lie: Lie) -> String {
+        let claim = lie.first.claim
+        return claim.kind == .batch
+            ? "it has signed two different batches as number \(claim.place) of generation \(claim.round)"
+            : "it has prepared two different blocks for slot \(claim.place) in view \(claim.round)"
+    }
+
+    /// One line for this member, and one for each other.
+    public var description: String {
+        let standing =
+            failure.map { "has ended (\($0))" }
+            ?? (isRecovering ? "recovers, and counts as faulty" : isReady ? "is ready" : "is not ready")
+        let head =
+            "member \(id) \(standing): view \(view), leader \(leader), decided \(decidedSlot), executed \(executedSlot), stable \(stableSlot)"
+        let others = members.filter { $0.id != id }.map { member in
+            "member \(member.id) "
+                + (member.isHeard
+                    ? "\(member.isVoting ? "votes" : "does not vote"), decided \(member.decidedSlot)" : "is not heard")
+                + (member.invalidMessages > 0 ? ", \(member.invalidMessages) invalid messages" : "")
+                + (member.lie.map { "; it has provably lied: \($0)" } ?? "")
+        }
+        return ([head] + others).joined(separator: "\n")
+    }
+
+    /// The same in the text format that Prometheus scrapes.
+    public var metrics: String {
+        func family(_ name: String, _ help: String, _ samples: [MetricFamily.Sample]) -> MetricFamily {
+            MetricFamily(
+                name: "trireme_byzantine_" + name, help: help, kind: name.hasSuffix("_total") ? .counter : .gauge,
+                samples: samples)
+        }
+        func own(_ value: UInt64) -> [MetricFamily.Sample] { [MetricFamily.Sample(value: Double(value))] }
+        func each(_ value: (Member) -> UInt64) -> [MetricFamily.Sample] {
+            members.map {
+                MetricFamily.Sample(labels: [MetricFamily.Label("member", "\($0.id)")], value: Double(value($0)))
+            }
+        }
+        return MetricFamily.text([
+            family("ready", "1 while this member hears a quorum and has a sound state.", own(isReady ? 1 : 0)),
+            family("recovering", "1 while this member has lost its votes.", own(isRecovering ? 1 : 0)),
+            family("view", "The view, which rises with each change of the leader.", own(view)),
+            family("decided_slot", "The last slot that is decided here.", own(decidedSlot)),
+            family("executed_slot", "The last slot that is executed here.", own(executedSlot)),
+            family("stable_slot", "The slot of the newest snapshot that a quorum has signed.", own(stableSlot)),
+            family("executed_commands_total", "Commands of all members.", own(executedCommands)),
+            family("fetched_snapshots_total", "Snapshots that were fetched from other members.", own(fetchedSnapshots)),
+            family(
+                "divergences_total", "Times that this member's state has differed from a quorum's.", own(divergences)),
+            family("member_heard", "1 while the member's statuses arrive.", each { $0.isHeard ? 1 : 0 }),
+            family("member_lied", "1 once the member has provably lied.", each { $0.lie == nil ? 0 : 1 }),
+            family(
+                "invalid_messages_total", "The member's messages that were malformed or falsely signed.",
+                each(\.invalidMessages)),
+            family(
+                "dropped_datagrams_total", "Datagrams on the member's link that did not decrypt or were replayed.",
+                each(\.droppedDatagrams)),
+        ])
+    }
+}

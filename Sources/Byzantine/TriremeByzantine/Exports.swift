@@ -1,0 +1,2 @@
+// A service imports TriremeByzantine alone.
+@_exported import Trireme

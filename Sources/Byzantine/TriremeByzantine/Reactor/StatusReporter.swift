@@ -1,0 +1,85 @@
+// Publishes a member's status, and logs what an operator has to know of its changes. The reactor's thread.
+import TriremeByzantineCore
+
+struct StatusReporter {
+    private static let everyNanoseconds: UInt64 = 20_000_000
+    /// A liar can cause some lines again and again. Each of those comes at most so often.
+    private static let repeatNanoseconds: UInt64 = 60_000_000_000
+
+    private let shared: MemberShare
+    private var last: ByzantineStatus
+    private var untimelySlot: UInt64 = 0
+    private var dueAt: UInt64 = 0
+    private var quietUntil: [String: UInt64] = [:]
+    private var now: UInt64 = 0
+
+    init(_ shared: MemberShare) { (self.shared, last) = (shared, ByzantineStatus(id: shared.setup.settings.me)) }
+
+    /// - Parameter time: `.max` reports at once.
+    mutating func report(
+        _ core: @autoclosure () -> CoreReport, _ runner: any ServiceRunner, _ links: [PeerLink], now time: UInt64
+    ) {
+        guard time >= dueAt else { return }
+        if time < .max { (now, dueAt) = (time, time + Self.everyNanoseconds) }
+        let report = core()
+        var status = ByzantineStatus(report, id: last.id, quorum: shared.setup.terms.quorum)
+        status.executedCommands = runner.executedCommands
+        for link in links { status.members[link.peer].droppedDatagrams = link.droppedDatagrams }
+        shared.status.withLock { [status] in $0 = status }
+        logChanges(to: status)
+        if exchange(&untimelySlot, with: report.untimelySlot) != report.untimelySlot {
+            warnRarely(
+                "time",
+                "the time of member \(status.leader)'s proposal is more than a second from this member's clock, so this member does not vote for it: check both clocks"
+            )
+        }
+        last = status
+    }
+
+    private mutating func logChanges(to status: ByzantineStatus) {
+        if status.view != last.view { shared.log(.notice, "member \(status.leader) leads view \(status.view)") }
+        if status.isRecovering != last.isRecovering {
+            shared.log(
+                status.isRecovering ? .warning : .notice,
+                status.isRecovering
+                    ? "this member has lost its data directory, or runs on an old copy: it casts no votes, and counts as faulty, until a quorum of the others has decided a few dozen slots"
+                    : "this member has recovered, and votes again")
+        }
+        if status.fetchedSnapshots > last.fetchedSnapshots {
+            shared.log(.notice, "this member has fetched and verified a snapshot")
+        }
+        if status.divergences > last.divergences {
+            shared.log(
+                .critical,
+                "this member's state differs from the one that a quorum has signed, so it takes that one: check that the service is deterministic, and that all members run the same program"
+            )
+        }
+        for member in status.members {
+            let former = last.members.indices.contains(member.id) ? last.members[member.id] : nil
+            if let lie = member.lie, former?.lie == nil {
+                shared.log(
+                    .critical,
+                    "member \(member.id) has provably lied: \(lie); found a new cluster without it, from a backup")
+            }
+            if member.invalidMessages > former?.invalidMessages ?? 0 {
+                warnRarely(
+                    "invalid \(member.id)",
+                    "member \(member.id) sends invalid messages (\(member.invalidMessages) so far), which are dropped")
+            }
+            if !member.isHeard, member.droppedDatagrams > max(former?.droppedDatagrams ?? 0, 20) {
+                warnRarely(
+                    "dropped \(member.id)",
+                    "member \(member.id) is not heard, and datagrams on its link are dropped: compare clusterID, the public keys, the addresses, batchBytes, log and the service's types with its own"
+                )
+            } else if former?.isHeard == true, !member.isHeard {
+                warnRarely("silent \(member.id)", "member \(member.id) is silent")
+            }
+        }
+    }
+
+    private mutating func warnRarely(_ subject: String, _ line: String) {
+        guard now >= quietUntil[subject] ?? 0 else { return }
+        quietUntil[subject] = now + Self.repeatNanoseconds
+        shared.log(.warning, line)
+    }
+}

@@ -1,0 +1,119 @@
+// The requests that wait for the member's thread, and the bell that wakes it. Any thread.
+import CTrireme
+import Glibc
+import Synchronization
+
+final class Inbox: Sendable {
+    /// Beyond this a request is refused. It is many times what is in flight.
+    private static let weightMaximum: Int = 64 << 20
+
+    private struct State {
+        var waiting: ArraySlice<Request> = []
+        var localQueries: [Request] = []
+        var weight: Int = 0
+        var batchBytes: Int = 0
+        var isAsleep: Bool = false
+        /// Something has come since the thread last looked.
+        var hasNews: Bool = false
+        var endReason: TriremeError?
+    }
+
+    /// An eventfd.
+    let bell: Int32
+    private let batchBytes: Int
+    private let state: Mutex<State> = Mutex(State())
+
+    init(batchBytes: Int) throws(TriremeError) {
+        (self.batchBytes, bell) = (batchBytes, trm_event_create())
+        guard bell >= 0 else {
+            throw TriremeError(.unsupportedMachine, "no eventfd could be made (errno \(-bell)); raise ulimit -n")
+        }
+    }
+    deinit { if bell >= 0 { Glibc.close(bell) } }
+
+    var isClosed: Bool { state.withLock { $0.endReason != nil } }
+    var endReason: TriremeError { state.withLock { $0.endReason } ?? Self.stopped }
+    private static var stopped: TriremeError { TriremeError(.stopped, "the member has stopped") }
+
+    func add(_ request: Request) {
+        let (refusal, wakes) = state.withLock { state -> (TriremeError?, Bool) in
+            if let reason = state.endReason { return (reason, false) }
+            guard state.weight < Self.weightMaximum else {
+                return (
+                    TriremeError(.overloaded, "64 MiB of requests wait at this member: wait for some, and try again"),
+                    false
+                )
+            }
+            if case .query(_, isLinearizable: false) = request.work {
+                state.localQueries.append(request)
+            } else {
+                state.waiting.append(request)
+            }
+            (state.weight, state.batchBytes, state.hasNews) = (
+                state.weight + request.weight, state.batchBytes + request.batchBytes, true
+            )
+            return (nil, exchange(&state.isAsleep, with: false))
+        }
+        if let refusal { request.giveUp(refusal) }
+        if wakes { _ = trm_event_signal(bell) }
+    }
+
+    /// Ends all that waits, and refuses what comes later. The first reason stays.
+    func close(_ reason: TriremeError? = nil) {
+        state.withLock { $0.endReason = $0.endReason ?? reason ?? Self.stopped }
+        for request in remove(where: { _ in true }) { request.giveUp(endReason) }
+        _ = trm_event_signal(bell)
+    }
+
+    // MARK: The member's thread
+
+    /// Returns whether the thread may sleep.
+    func announceSleep() -> Bool {
+        state.withLock { state in
+            state.isAsleep = !state.hasNews
+            return state.isAsleep
+        }
+    }
+    func noteAwake() { state.withLock { ($0.isAsleep, $0.hasNews) = (false, false) } }
+
+    /// The oldest requests that one batch holds.
+    ///
+    /// - Parameter onlyFull: gives none unless more wait than that.
+    func takeBatch(onlyFull: Bool) -> ArraySlice<Request> {
+        state.withLock { state in
+            guard !onlyFull || state.batchBytes >= batchBytes else { return [] }
+            var bytes = 0
+            let taken = state.waiting.prefix { request in
+                bytes += request.batchBytes
+                return bytes <= batchBytes
+            }
+            state.waiting = Array(state.waiting.dropFirst(taken.count))[...]
+            Self.forget(taken, &state)
+            return taken
+        }
+    }
+
+    func takeLocalQueries() -> [Request] {
+        state.withLock { state in
+            Self.forget(state.localQueries[...], &state)
+            return exchange(&state.localQueries, with: [])
+        }
+    }
+
+    func remove(where isOver: (Request) -> Bool) -> [Request] {
+        state.withLock { state in
+            let over = (state.waiting + state.localQueries).filter(isOver)
+            guard !over.isEmpty else { return [] }
+            state.waiting.removeAll(where: isOver)
+            state.localQueries.removeAll(where: isOver)
+            Self.forget(over, &state)
+            return Array(over)
+        }
+    }
+
+    private static func forget(_ requests: some Sequence<Request>, _ state: inout State) {
+        for request in requests {
+            (state.weight, state.batchBytes) = (state.weight - request.weight, state.batchBytes - request.batchBytes)
+        }
+    }
+}

@@ -1,0 +1,212 @@
+// Executes decided blocks on a typed service, and answers the tasks that wait. The reactor's thread.
+import CTrireme
+import TriremeByzantineCore
+
+/// What the reactor needs of a service whose types it does not know.
+protocol ServiceRunner: AnyObject {
+    var executedCommands: UInt64 { get }
+    /// Microseconds until a timer needs a batch.
+    var idleTime: UInt64 { get }
+    func snapshot() throws(TriremeError) -> [UInt8]
+    /// Returns whether it has sealed anything.
+    @discardableResult func seal(into core: ByzantineCore) -> Bool
+    /// Returns whether the core needs another turn at once.
+    ///
+    /// - Parameter flush: called before the first step.
+    func execute(_ core: ByzantineCore, flush: () -> Void) throws(TriremeError) -> Bool
+}
+
+final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
+    /// Execution gives way to votes after so long.
+    private static var turnNanoseconds: UInt64 { 5_000_000 }
+    /// A timer that is due asks for a slot at most so often, since the leader's clock may be behind.
+    private static var promptMicroseconds: UInt64 { 10_000 }
+
+    private let shared: MemberShare
+    @exclusivity(unchecked) private var machine: ServiceMachine<Service>
+    @exclusivity(unchecked) private var replies: ReplyWriter = ReplyWriter()
+    @exclusivity(unchecked) private var own: OwnBatches
+    /// The slot, the time and the version of the state.
+    private var block: Block = Block(slot: 0, parent: .zero, cut: [], time: 0, version: 1)
+    /// How many commands of that slot are executed. A batch without commands counts as one.
+    private var index: UInt32 = 0
+    private var promptAt: UInt64 = 0
+    private(set) var executedCommands: UInt64 = 0
+
+    init(_ service: Service, wires: ServiceWires<Service>, _ shared: MemberShare) {
+        (self.shared, own) = (shared, OwnBatches(shared.inbox))
+        machine = ServiceMachine(service, wires: wires)
+    }
+
+    private var timerAt: UInt64 { max(machine.nextTimer ?? .max, promptAt) }
+    var idleTime: UInt64 {
+        let wallClock = trm_realtime_nanoseconds() / 1_000
+        return max(timerAt, wallClock) - wallClock
+    }
+
+    func snapshot() throws(TriremeError) -> [UInt8] {
+        var writer = SnapshotWriter(version: Int(block.version))
+        do { try machine.snapshot(to: &writer, sorts: true) } catch {
+            throw TriremeError(
+                .stateMachine, "the service's state after slot \(block.slot) has no encoding: \(error)", cause: error)
+        }
+        return writer.bytes
+    }
+
+    func seal(into core: ByzantineCore) -> Bool {
+        own.expire(now: trm_monotonic_nanoseconds())
+        let hasSealed = own.seal(into: core)
+        guard idleTime == 0 else { return hasSealed }
+        promptAt = trm_realtime_nanoseconds() / 1_000 + Self.promptMicroseconds
+        guard core.maySeal, core.undecidedOwnBatches == 0 else { return hasSealed }
+        core.seal([])
+        return true
+    }
+
+    func end() { own.end(shared.inbox.endReason) }
+
+    // MARK: Execution
+
+    func execute(_ core: ByzantineCore, flush: () -> Void) throws(TriremeError) -> Bool {
+        var end: UInt64?
+        defer { if end != nil { shared.events.publish() } }
+        while let step = core.nextExecutionStep() {
+            if end == nil { flush() }
+            end = end ?? trm_monotonic_nanoseconds() + Self.turnNanoseconds
+            switch step {
+            case .execute(let held): try execute(held, core)
+            case .restore(let snapshot): try restore(snapshot)
+            case .takeSnapshot:
+                core.noteSnapshot(try snapshot())
+                return true
+            }
+            own.pass(block.cut[shared.setup.settings.me].mark)
+            if trm_monotonic_nanoseconds() > end ?? 0 { return true }
+        }
+        if core.isStateSound { shared.inbox.takeLocalQueries().forEach(answer) }
+        return false
+    }
+
+    private func check(version: UInt64, of slot: UInt64, from oldest: UInt64) throws(TriremeError) {
+        guard case let versions = shared.setup.settings.versions, version < oldest || version > versions.upperBound
+        else { return }
+        throw TriremeError(
+            .unsupportedVersion,
+            "slot \(slot) needs version \(version) of the service, and this program has \(versions.lowerBound) to \(versions.upperBound): start one that has it"
+        )
+    }
+
+    private func restore(_ snapshot: Snapshot) throws(TriremeError) {
+        let former = exchange(&block, with: snapshot.checkpoint.block).slot
+        try check(version: block.version, of: block.slot, from: 1)
+        do {
+            try snapshot.state.withUnsafeBytes { bytes in
+                var reader = SnapshotReader(bytes, version: Int(block.version))
+                try machine.restore(from: &reader)
+            }
+        } catch {
+            throw TriremeError(
+                .stateMachine, "the service cannot read the snapshot of slot \(block.slot): \(error)", cause: error)
+        }
+        index = .max
+        if !snapshot.checkpoint.isFounding { shared.events.noteRestore(at: block.slot, from: former) }
+    }
+
+    private func execute(_ held: HeldBlock, _ core: ByzantineCore) throws(TriremeError) {
+        let former = exchange(&block, with: held.block).version
+        try check(version: block.version, of: block.slot, from: shared.setup.settings.versions.lowerBound)
+        for version in stride(from: former + 1, through: block.version, by: 1) {
+            machine.migrateState(toVersion: Int(version))
+        }
+        index = 0
+        for batch in held.batches {
+            let requests = batch.signed.member == shared.setup.settings.me ? own.takeRequests(of: batch.position) : []
+            let first = index
+            apply(batch.signed, isAwaited: !requests.isEmpty)
+            reply(to: requests, from: first, core)
+        }
+    }
+
+    private func apply(_ batch: SignedBatch, isAwaited: Bool) {
+        let count = Self.commandCount(in: batch.payload)
+        replies.removeAll()
+        replies.beginBatch(count: count, isWanted: isAwaited)
+        if machine.nextTimer ?? .max <= block.time {
+            replies.events.cause = .beforeBatch
+            machine.fire(
+                at: Moment(timestamp: block.time, slot: block.slot, index: index, version: Int(block.version)),
+                events: &replies.events)
+        }
+        if count > 0 {
+            batch.payload.withUnsafeBytes { payload in
+                let commands = CommandBatch(
+                    payload: payload, count: count, stride: 0, slot: block.slot, timestamp: block.time,
+                    isOwn: isAwaited,
+                    version: Int(block.version), origins: CommandOrigins(firstIndex: index))
+                machine.apply(commands, of: batch.member, replies: &replies)
+            }
+        }
+        replies.finishAll()
+        _ = replies.endBatch()
+        if !replies.events.isEmpty { shared.events.add(replies.events, of: block, firstIndex: index) }
+        replies.removeFeedEntries()
+        (index, executedCommands) = (index + UInt32(max(count, 1)), executedCommands + UInt64(count))
+    }
+
+    /// Every member passes over a batch that is not a list of whole commands ◆.
+    static func commandCount(in payload: [UInt8]) -> Int {
+        payload.withUnsafeBytes { bytes in
+            var (count, offset) = (0, 0)
+            while offset + CommandLayout.headerBytes <= bytes.count {
+                offset += CommandLayout.footprint(
+                    Int(UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt32.self))))
+                count += 1
+            }
+            return offset == bytes.count ? count : 0
+        }
+    }
+
+    // MARK: Replies
+
+    private var position: OrderPosition { OrderPosition(slot: block.slot, index: index == .max ? .max : index &- 1) }
+
+    /// A reply that could not be stored has a mark in the place of its length.
+    private func takeReplies() -> ArraySlice<[UInt8]?> {
+        replies.withBytes { bytes in
+            var (all, offset) = (ArraySlice<[UInt8]?>(), 0)
+            while offset < bytes.count {
+                let length = Int(UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt32.self)))
+                let isStored = ReplyFault(rawValue: UInt32(length)) == nil
+                all.append(isStored ? Array(bytes[offset + 4..<offset + 4 + length]) : nil)
+                offset += CommandLayout.footprint(isStored ? length : 0)
+            }
+            return all
+        }
+    }
+
+    private func reply(to requests: ArraySlice<Request>, from first: UInt32, _ core: ByzantineCore) {
+        guard !requests.isEmpty else { return }
+        var (rest, next) = (takeReplies(), first)
+        for request in requests {
+            switch request.work {
+            case .commands(_, let count):
+                request.finish(
+                    Request.Outcome(
+                        replies: Array(rest.prefix(count)), position: OrderPosition(slot: block.slot, index: next)))
+                (rest, next) = (rest.dropFirst(count), next + UInt32(count))
+            case .query: answer(request)
+            case .snapshot: request.finish(Request.Outcome(position: position, snapshot: core.storedSnapshot))
+            }
+        }
+    }
+
+    private func answer(_ request: Request) {
+        guard case .query(let bytes, _) = request.work else { preconditionFailure("only a query is answered") }
+        let queries = CommandBatch([bytes], slot: block.slot, timestamp: block.time, version: Int(block.version))
+        replies.removeAll()
+        replies.beginBatch(count: 1, isWanted: true)
+        machine.answer(queries: queries, replies: &replies)
+        _ = replies.endBatch()
+        request.finish(Request.Outcome(replies: Array(takeReplies()), position: position))
+    }
+}

@@ -1,0 +1,137 @@
+// All that one member derives from its configuration, its key and its service's types before it opens anything.
+import CTrireme
+import TriremeByzantineCore
+import TriremeCore
+import TriremeEncryption
+import TriremeStorage
+import TriremeTransport
+
+struct MemberSetup: Sendable {
+    /// Tells the log of such a member from that of a `Replica`, so each refuses the other's directory.
+    private static let logGroup: UInt16 = 0xB7
+    /// A datagram and a record of the log have room for a batch's headers and its signature.
+    private static let batchOverheadBytes: Int = 512
+
+    let configuration: Configuration
+    let keys: ClusterKeys
+    let terms: ClusterTerms
+    let settings: MemberSettings
+    /// For each other member whose address is known.
+    private(set) var links: [(peer: Int, options: UDPNetworkOptions)] = []
+
+    var signer: Signer { Signer(keys, terms) }
+    var geometry: LogGeometry {
+        LogGeometry(segmentBytes: configuration.segmentMebibytes << 20, segments: configuration.segments)
+    }
+    var logIdentity: LogIdentity {
+        let cluster = configuration.clusterID
+        return LogIdentity(
+            clusterLow: cluster.low, clusterHigh: cluster.high, replica: ReplicaID(settings.me), group: Self.logGroup)
+    }
+    var io: UInt32 {
+        UInt32(
+            configuration.io == .uring ? TRM_IO_URING : configuration.io == .threads ? TRM_IO_THREADS : TRM_IO_AUTOMATIC
+        )
+    }
+
+    /// - Parameter types: the encoded layout of the service's types.
+    init(_ given: Configuration, id: Int, types: [UInt8], versions: ClosedRange<UInt64>) throws(TriremeError) {
+        let publicKeys = try given.publicKeys()
+        try given.refuseOtherSettings()
+        try given.validate()
+        let own = try Self.key(of: id, given, publicKeys)
+        (configuration, keys) = (try given.resolved(for: id), ClusterKeys(publicKeys, own: own))
+        terms = ClusterTerms(
+            members: publicKeys.count, identity: keys.identity(of: given.clusterID),
+            types: keys.hash(.types, [], bytes: types[...]),
+            batchBytes: given.batchBytes - Self.batchOverheadBytes,
+            snapshotIntervalBytes: try Self.snapshotInterval(given))
+        var settings = MemberSettings(me: id)
+        (settings.versions, settings.salt) = (versions, .random(in: 0..<1_000_000))
+        settings.timeout = max(settings.timeout, UInt64(given.timeouts.suspicionMinMilliseconds) * 1_000)
+        settings.timeoutMaximum = UInt64(given.timeouts.electionMaxMilliseconds) * 1_000
+        self.settings = settings
+        for peer in publicKeys.indices where peer != id {
+            // Members with other terms cannot even decrypt each other's datagrams.
+            let purpose = withUnsafeBytes(of: keys.hash(.cluster, terms.words), Array.init)
+            guard let secret = own.secret(with: publicKeys[peer], purpose: purpose) else {
+                throw Configuration.refusal(
+                    "members: the publicKey of member \(peer) is none that trireme keygen --member makes: ask that member for it again"
+                )
+            }
+            if let options = try link(to: peer, secret) { links.append((peer, options)) }
+        }
+    }
+
+    private static func key(of id: Int, _ configuration: Configuration, _ publicKeys: [MemberPublicKey])
+        throws(TriremeError) -> MemberKey
+    {
+        guard publicKeys.indices.contains(id) else {
+            throw TriremeError(
+                .invalidArgument, "id is \(id), and the members are 0 to \(publicKeys.count - 1): give this member's")
+        }
+        guard let path = configuration.keyFile else {
+            throw Configuration.refusal(
+                "keyFile is missing: name the file that trireme keygen --member has written for member \(id)")
+        }
+        let key = try MemberKey(path: path)
+        guard key.publicKey == publicKeys[id] else {
+            let owner = publicKeys.firstIndex(of: key.publicKey).map { "member \($0)" } ?? "no member"
+            throw Configuration.refusal(
+                "keyFile \(path.printable) has the key of \(owner), and this is member \(id): correct id or keyFile, "
+                    + "or compare publicKey with what trireme keygen --member --list prints")
+        }
+        return key
+    }
+
+    /// The log holds three intervals and two windows of every lane. It holds them twice while it is rewritten, and a quarter is waste.
+    private static func snapshotInterval(_ configuration: Configuration) throws(TriremeError) -> Int {
+        let bytes = configuration.segments * configuration.segmentMebibytes << 20
+        let needed = 32 * configuration.members.count * Int(ClusterTerms.laneWindow) * configuration.batchBytes
+        guard configuration.segments >= 8, bytes >= needed else {
+            throw Configuration.refusal(
+                "log has \(configuration.segments) segments with \(bytes >> 20) MiB; a ByzantineReplica needs 8 segments and "
+                    + "\((needed - 1) >> 20 + 1) MiB at least: raise log.segments or log.segmentMebibytes, or lower batchBytes"
+            )
+        }
+        return bytes / 16
+    }
+
+    /// Two members form a network of their own, with their own secret, ports and buffers. So a liar can disturb only its own links ◆.
+    private func link(to peer: Int, _ secret: Secret) throws(TriremeError) -> UDPNetworkOptions? {
+        let (low, high) = (min(peer, settings.me), max(peer, settings.me))
+        let pair = high * (high - 1) / 2 + low
+        let ports = Configuration.portsOfPair * terms.members * (terms.members - 1) / 2
+        let highest = Int(UInt16.max) - ports - Limits.members
+        guard configuration.group.port <= highest else {
+            throw Configuration.refusal(
+                "group.port is \(configuration.group.port), and \(ports) ports from it are used: give \(highest) at most"
+            )
+        }
+        let addresses = [low, high].compactMap { IPv4.parse(configuration.members[$0].address) }
+        guard addresses.count == 2, let group = IPv4.parse(configuration.group.address) else { return nil }
+        let cluster = DatagramCluster(low: configuration.clusterID.low, high: configuration.clusterID.high)
+        var options = UDPNetworkOptions(
+            origin: DatagramOrigin(
+                cluster: cluster, group: Self.logGroup + UInt16(pair), me: ReplicaID(settings.me == low ? 0 : 1)),
+            members: addresses.enumerated().map { UDPNetworkOptions.Member(id: ReplicaID($0), address: $1) },
+            interface: configuration.interface(of: settings.me).name, multicastAddress: group,
+            port: configuration.group.port + UInt16(Configuration.portsOfPair * pair))
+        (options.unicastOnly, options.joinedLanes, options.controlBuffers) = (true, 0, 8)
+        (options.mtuBytes, options.keys) = (configuration.mtu, KeyFile([secret]).ring(isRequired: true))
+        return options
+    }
+
+    /// A directory's votes hold only under the terms under which they were cast.
+    func check(stored: ClusterTerms, in directory: String) throws(TriremeError) {
+        guard stored != terms else { return }
+        let changed =
+            stored.identity != terms.identity
+            ? "other public keys"
+            : stored.types != terms.types ? "other types of the service" : "another batchBytes or size of the log"
+        throw TriremeError(
+            stored.types == terms.types ? .invalidConfiguration : .stateMachine,
+            "data directory \(directory.printable): its cluster was founded with \(changed), and that never changes: "
+                + "go back, or found a new cluster from a backup")
+    }
+}

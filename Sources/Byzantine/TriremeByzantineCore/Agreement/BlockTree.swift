@@ -1,0 +1,138 @@
+// The undecided blocks that this member has a reason to hold, and the requests for what they lack.
+
+/// In each step the core names its goals, such as the leader's proposal and its own lock. The tree takes only blocks and batches that lead to a
+/// goal, and drops the others. So a liar can make it hold no more than one window for each goal ◆.
+struct BlockTree {
+    /// The blocks from the last decision to a goal.
+    struct Path {
+        var blocks: [HeldBlock] = []
+        /// So many of the first blocks have all their batches.
+        var readyCount: Int = 0
+
+        var ready: ArraySlice<HeldBlock> { blocks[..<readyCount] }
+        var isReady: Bool { readyCount == blocks.count }
+    }
+    /// Whom to ask for what is missing.
+    struct Sources {
+        var members: [Int] = []
+        /// What is still on its way needs no request.
+        var delay: UInt64 = 0
+    }
+    private struct Gap: Hashable {
+        let block: BlockID
+        /// `nil` where the block itself is missing.
+        let lane: Int?
+    }
+    private struct Request {
+        var dueAt: UInt64
+        var sent: (to: Int, at: UInt64)?
+    }
+
+    private(set) var root: HeldBlock
+    private var blocks: [BlockID: HeldBlock] = [:]
+    private var requests: [Gap: Request] = [:]
+    /// What this step's goals need.
+    private var visited: Set<BlockID> = []
+    private var gaps: [(gap: Gap, from: UInt64, sources: Sources)] = []
+    private var donors: DonorRanking
+
+    init(root: HeldBlock) { (self.root, donors) = (root, DonorRanking(members: root.block.cut.count)) }
+
+    subscript(id: BlockID) -> HeldBlock? { blocks[id] }
+    var heldBytes: Int { blocks.values.reduce(0) { $0 + $1.weight } }
+    var dueAt: UInt64 { requests.values.reduce(.max) { min($0, $1.dueAt) } }
+
+    func isInWindow(_ slot: UInt64) -> Bool { slot > root.id.slot && slot - root.id.slot <= ClusterTerms.slotWindow }
+    func wants(_ id: BlockID) -> Bool { requests[Gap(block: id, lane: nil)] != nil }
+    func wants(_ mark: LaneMark, of lane: Int) -> Bool { blocks.values.contains { $0.wanted(in: lane)?.mark == mark } }
+
+    mutating func add(_ block: HeldBlock, wallClock: UInt64) {
+        guard isInWindow(block.id.slot), blocks[block.id] == nil else { return }
+        (blocks[block.id], block.arrivedAt) = (block, wallClock)
+    }
+    /// Gives a batch to the blocks that wait for it, and then the earlier ones that the lanes have.
+    func offer(_ batch: Batch, _ lanes: [Lane]) {
+        for block in blocks.values where block.take(batch) { block.gather { lanes[$0][$1.mark] } }
+    }
+
+    mutating func decide(_ block: HeldBlock) {
+        root = block
+        blocks = blocks.filter { $0.key.slot > block.id.slot }
+    }
+
+    // MARK: Goals
+
+    /// Keeps one block, or asks for it.
+    mutating func hold(_ id: BlockID, _ sources: Sources) -> HeldBlock? {
+        visited.insert(id)
+        if let block = blocks[id] { return block }
+        note(Gap(block: id, lane: nil), from: 0, sources)
+        return nil
+    }
+
+    /// `nil` while a block is missing, and where the goal does not descend from the last decision.
+    mutating func path(to goal: BlockID, _ sources: Sources = Sources(), _ lanes: [Lane]) -> Path? {
+        var (path, id) = (Path(), goal)
+        while id != root.id {
+            guard isInWindow(id.slot), let block = hold(id, sources) else { return nil }
+            path.blocks.append(block)
+            id = BlockID(slot: id.slot - 1, hash: block.block.parent)
+        }
+        guard !path.blocks.isEmpty else { return path }
+        path.blocks.reverse()
+        var (parent, totals) = (root.block, [UInt64](repeating: 0, count: lanes.count))
+        for (index, block) in path.blocks.enumerated() {
+            block.attach(to: parent)
+            for lane in totals.indices { totals[lane] += block.counts[lane] }
+            guard !block.isBroken, totals.allSatisfy({ $0 <= ClusterTerms.laneWindow }) else { break }
+            if !block.isComplete { complete(block, sources, lanes) }
+            if block.isComplete, path.readyCount == index { path.readyCount += 1 }
+            parent = block.block
+        }
+        return path
+    }
+
+    private mutating func complete(_ block: HeldBlock, _ sources: Sources, _ lanes: [Lane]) {
+        block.gather { lanes[$0][$1.mark] }
+        for lane in lanes.indices {
+            guard let wanted = block.wanted(in: lane) else { continue }
+            note(Gap(block: block.id, lane: lane), from: wanted.mark.sequence, sources)
+        }
+    }
+
+    /// Several goals may lack the same thing. All their sources count, or a silent liar could hide the honest ones ◆.
+    private mutating func note(_ gap: Gap, from sequence: UInt64, _ sources: Sources) {
+        guard !sources.members.isEmpty else { return }
+        guard let known = gaps.firstIndex(where: { $0.gap == gap }) else {
+            return gaps.append((gap, sequence, sources))
+        }
+        let former = gaps[known].sources
+        gaps[known].sources.members += sources.members.filter { !former.members.contains($0) }
+        gaps[known].sources.delay = min(former.delay, sources.delay)
+    }
+
+    /// Ends a step: it sends the requests that are due, and drops what no goal needs.
+    mutating func endStep(now: UInt64, retry: UInt64, send: (Message, _ to: Int) -> Void) {
+        var open: [Gap: Request] = [:]
+        for (gap, from, sources) in gaps where gap.block.slot > root.id.slot {
+            var request = requests.removeValue(forKey: gap) ?? Request(dueAt: now + sources.delay)
+            if request.dueAt <= now, let (donor, since) = request.sent {
+                donors.noteTimeout(of: donor, after: now - since)
+            }
+            if request.dueAt <= now, let donor = donors.best(of: sources.members) {
+                request = Request(dueAt: now + retry, sent: (donor, now))
+                send(gap.lane.map { .fetchBatches(gap.block, lane: $0, from: from) } ?? .fetchBlock(gap.block), donor)
+            }
+            open[gap] = request
+        }
+        // The oldest request of each donor counts, whatever the dictionary's order is.
+        for (donor, since) in requests.values.compactMap(\.sent).sorted(by: { $0.at > $1.at }) {
+            donors.noteAnswer(of: donor, after: now - since)
+        }
+        requests = open
+        // A proposal that was overtaken by the next one but one will be needed in a moment.
+        if blocks.count > visited.count + 2 { blocks = blocks.filter { visited.contains($0.key) } }
+        gaps.removeAll(keepingCapacity: true)
+        visited.removeAll(keepingCapacity: true)
+    }
+}

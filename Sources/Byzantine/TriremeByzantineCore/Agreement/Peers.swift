@@ -1,0 +1,94 @@
+// What the other members have said last, and what follows from enough of them saying it.
+
+struct Peers {
+    private struct Peer {
+        var status: Status?
+        var heardAt: UInt64 = 0
+        /// The highest that it has told. An honest member's wish never falls, but its statuses may overtake each other.
+        var wish: UInt64 = 0
+        var mutedUntil: UInt64 = 0
+        var helpAt: UInt64 = 0
+        var invalidMessages: UInt64 = 0
+        var lie: Lie?
+    }
+
+    private let terms: ClusterTerms
+    private var all: [Peer]
+    let others: [Int]
+
+    init(_ terms: ClusterTerms, me: Int) {
+        (self.terms, all) = (terms, Array(repeating: Peer(), count: terms.members))
+        others = all.indices.filter { $0 != me }
+    }
+
+    subscript(member: Int) -> Status? { all[member].status }
+    func heardAt(_ member: Int) -> UInt64? { all[member].status.map { _ in all[member].heardAt } }
+
+    mutating func note(_ status: Status, of member: Int, now: UInt64) {
+        (all[member].status, all[member].heardAt) = (status, now)
+        all[member].wish = max(all[member].wish, status.wish)
+    }
+
+    /// Whether this member may repeat things for that one now.
+    mutating func takeTurnToHelp(_ member: Int, now: UInt64, retry: UInt64) -> Bool {
+        guard now >= all[member].helpAt else { return false }
+        all[member].helpAt = now + retry
+        return true
+    }
+
+    // MARK: Counting
+
+    /// The highest view that so many members wish for.
+    func wish(of count: Int, own: UInt64) -> UInt64 {
+        var best: UInt64 = 0
+        func consider(_ view: UInt64) {
+            if view > best, all.count(where: { $0.wish >= view }) + (own >= view ? 1 : 0) >= count { best = view }
+        }
+        consider(own)
+        for peer in all { consider(peer.wish) }
+        return best
+    }
+    /// How many of the others have not wished to leave this view.
+    func countContent(with view: UInt64) -> Int { all.count { $0.status != nil && $0.wish <= view } }
+
+    /// Whether an honest member has decided beyond this slot.
+    func areAhead(of slot: UInt64) -> Bool { all.count { $0.status?.decidedSlot ?? 0 > slot } > terms.faults }
+
+    /// A block is decided if more members report that than may lie ◆.
+    func reportedBlock(at slot: UInt64) -> (id: BlockID, reporters: [Int])? {
+        func hash(_ member: Int) -> Hash? {
+            guard let status = all[member].status, slot >= status.reportedFrom,
+                slot - status.reportedFrom < status.reported.count
+            else { return nil }
+            return status.reported[Int(slot - status.reportedFrom)]
+        }
+        for member in others {
+            guard let named = hash(member), case let reporters = others.filter({ hash($0) == named }),
+                reporters.count > terms.faults
+            else { continue }
+            return (BlockID(slot: slot, hash: named), reporters)
+        }
+        return nil
+    }
+
+    /// The newest version of the service that all others have. A proven liar does not hold it back.
+    var commonVersion: UInt64 {
+        others.map { all[$0].lie == nil ? all[$0].status?.newestVersion ?? 0 : .max }.min() ?? 0
+    }
+
+    // MARK: Bad input
+
+    func isMuted(_ member: Int, now: UInt64) -> Bool { now < all[member].mutedUntil }
+    func invalidMessages(of member: Int) -> UInt64 { all[member].invalidMessages }
+
+    /// No honest member sends such a thing. Its sender is not heard for a while, so it cannot keep this member busy with signatures.
+    mutating func noteInvalid(from member: Int, mutedUntil: UInt64) {
+        all[member].invalidMessages += 1
+        all[member].mutedUntil = mutedUntil
+    }
+
+    func lie(of member: Int) -> Lie? { all[member].lie }
+    var lies: [Lie] { all.compactMap(\.lie) }
+    var liars: UInt8 { all.indices.reduce(0) { $0 | (all[$1].lie == nil ? 0 : 1 << $1) } }
+    mutating func note(_ lie: Lie) { all[lie.member].lie = lie }
+}

@@ -1,0 +1,47 @@
+// What a core shows of itself, for its host's status and log.
+
+package struct CoreReport: Sendable {
+    package struct Member: Sendable {
+        /// `nil` while nothing has come.
+        package let silentMicroseconds: UInt64?
+        package let decidedSlot: UInt64
+        package let hasBase: Bool
+        package let invalidMessages: UInt64
+        package let lie: Lie?
+    }
+
+    package let view: UInt64
+    package let leader: Int
+    package let isRecovering: Bool
+    package let isFetchingSnapshot: Bool
+    package let isStateSound: Bool
+    package let decidedSlot: UInt64
+    package let executed: Block
+    package let stableSlot: UInt64
+    package let timeout: UInt64
+    package let untimelySlot: UInt64
+    package let divergences: UInt64
+    package let fetchedSnapshots: UInt64
+    package let members: [Member]
+
+    init(
+        _ agreement: Agreement, _ checkpoints: Checkpoints, _ peers: Peers, _ timer: ViewTimer, terms: ClusterTerms,
+        me: Int
+    ) {
+        let state = agreement.state
+        (view, leader, isRecovering, decidedSlot) = (
+            state.view, agreement.leader, state.isRecovering, state.decided.slot
+        )
+        (isFetchingSnapshot, isStateSound) = (checkpoints.isFetching, checkpoints.isStateSound)
+        (executed, stableSlot) = (checkpoints.executed, checkpoints.stored.slot)
+        (timeout, untimelySlot) = (timer.timeout, agreement.untimelySlot)
+        (divergences, fetchedSnapshots) = (checkpoints.divergences, checkpoints.fetchedSnapshots)
+        members = (0..<terms.members).map { member in
+            Member(
+                silentMicroseconds: member == me ? 0 : peers.heardAt(member).map { timer.now - $0 },
+                decidedSlot: member == me ? state.decided.slot : peers[member]?.decidedSlot ?? 0,
+                hasBase: member == me ? state.tip != nil : peers[member]?.hasBase ?? false,
+                invalidMessages: peers.invalidMessages(of: member), lie: peers.lie(of: member))
+        }
+    }
+}

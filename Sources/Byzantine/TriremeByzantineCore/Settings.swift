@@ -1,0 +1,55 @@
+// What a core is told once. Times are microseconds.
+
+/// What all members must have alike. Every signature covers it, so members with other terms cannot work together.
+package struct ClusterTerms: Equatable, Sendable {
+    /// A chain of undecided blocks has at most so many batches of one lane.
+    package static let laneWindow: UInt64 = 16
+    /// A member prepares no block that is further ahead of its last decision.
+    package static let slotWindow: UInt64 = 32
+    /// By so much a proposal's time may differ from a member's clock.
+    package static let clockTolerance: UInt64 = 1_000_000
+
+    package var members: Int
+    /// Of the cluster's ID and the members' public keys.
+    package var identity: Hash
+    /// Of the service's types.
+    package var types: Hash
+    /// Most bytes of a batch's commands, and the bytes of a snapshot's piece.
+    package var batchBytes: Int
+    /// Most bytes that are executed between two snapshots.
+    package var snapshotIntervalBytes: Int
+
+    package init(members: Int, identity: Hash, types: Hash, batchBytes: Int, snapshotIntervalBytes: Int) {
+        precondition(members == 4 || members == 7, "the rule for recovery counts on at most two liars")
+        (self.members, self.identity, self.types) = (members, identity, types)
+        (self.batchBytes, self.snapshotIntervalBytes) = (batchBytes, snapshotIntervalBytes)
+    }
+
+    /// How many members may do anything.
+    package var faults: Int { (members - 1) / 3 }
+    /// Any two quorums share an honest member ◆.
+    package var quorum: Int { 2 * faults + 1 }
+    package func leader(of view: UInt64) -> Int { Int(view % UInt64(members)) }
+
+    package var words: [UInt64] {
+        [members, batchBytes, snapshotIntervalBytes].map { UInt64(truncatingIfNeeded: $0) } + identity.words
+            + types.words
+    }
+}
+
+/// What may differ between members.
+package struct MemberSettings: Sendable {
+    package let me: Int
+    /// The versions of the service that this program has.
+    package var versions: ClosedRange<UInt64> = 1...1
+    /// How long a batch may stay undecided before the member complains. Each change of view doubles that for a while.
+    package var timeout: UInt64 = 150_000
+    package var timeoutMaximum: UInt64 = 30_000_000
+    package var heartbeat: UInt64 = 20_000
+    /// Own undecided batches at most. Half a lane's window leaves room for a member that learns of decisions late.
+    package var windowBatches: Int = Int(ClusterTerms.laneWindow / 2)
+    /// Random, and below a million. A member that has lost its disk adds it to its generation, which it then has never used.
+    package var salt: UInt64 = 0
+
+    package init(me: Int) { self.me = me }
+}

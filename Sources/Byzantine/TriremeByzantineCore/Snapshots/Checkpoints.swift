@@ -1,0 +1,153 @@
+// Leads execution from snapshot to snapshot, and makes each one stable.
+
+/// What the host does next with the service.
+package enum ExecutionStep {
+    case execute(HeldBlock)
+    /// The host passes the state to ``ByzantineCore/noteSnapshot(_:)``.
+    case takeSnapshot(after: Block)
+    case restore(Snapshot)
+}
+
+/// At most one own snapshot waits for its quorum. Execution stops where the next one is due, which bounds the memory and the log.
+struct Checkpoints {
+    private let signer: Signer
+    private let me: Int
+    /// Stable and on this member's disk, or else the founding state.
+    private(set) var stored: Snapshot
+    /// The last block that the service has executed.
+    private(set) var executed: Block
+    /// How often this member's state has differed from a quorum's.
+    private(set) var divergences: UInt64 = 0
+    private(set) var fetchedSnapshots: UInt64 = 0
+    private var schedule: SnapshotSchedule
+    private(set) var isDue: Bool = false
+    private var needsRestore: Bool = true
+    private var isDiverged: Bool = false
+    private var own: (snapshot: Snapshot, signed: SignedClaim)?
+    /// The newest signed checkpoint of each member.
+    private var signatures: [SignedClaim?]
+    /// Stable, and newer than ``stored``.
+    private var target: StableCheckpoint?
+    private var fetch: SnapshotFetch?
+    private var storing: (snapshot: Snapshot, isTaken: Bool)?
+
+    init(_ stored: Snapshot, me: Int, _ signer: Signer) {
+        (self.signer, self.me, self.stored, executed) = (signer, me, stored, stored.checkpoint.block)
+        schedule = SnapshotSchedule(after: stored, signer.terms)
+        signatures = Array(repeating: nil, count: signer.terms.members)
+    }
+
+    var ownClaim: SignedClaim? { own?.signed }
+    var newestStable: StableCheckpoint { target ?? stored.stable }
+    var isFetching: Bool { fetch != nil }
+    /// While this is false, the service's state must answer nothing.
+    var isStateSound: Bool { !isDiverged && !needsRestore }
+
+    // MARK: Execution
+
+    /// - Parameter durableSlot: a member signs a snapshot only where it could make it again after a crash ◆. Else only a liar might have it.
+    mutating func nextStep(_ history: History, durableSlot: UInt64) -> ExecutionStep? {
+        if exchange(&needsRestore, with: false) {
+            (executed, schedule) = (stored.checkpoint.block, SnapshotSchedule(after: stored, signer.terms))
+            return .restore(stored)
+        }
+        guard !isDiverged else { return nil }
+        if isDue { return own == nil && durableSlot >= executed.slot ? .takeSnapshot(after: executed) : nil }
+        guard let block = history[executed.slot + 1] else { return nil }
+        executed = block.block
+        isDue = schedule.count(block)
+        // This member has missed earlier snapshots, whose sizes the schedule needs.
+        if let target, target.slot >= executed.slot { isDue = target.slot == executed.slot }
+        return .execute(block)
+    }
+
+    mutating func noteSnapshot(_ state: [UInt8]) {
+        precondition(isDue && own == nil, "nobody has asked for this snapshot")
+        let snapshot = Snapshot(state, after: executed, signer)
+        own = (snapshot, signer.sign(snapshot.checkpoint.claim(signer.keys)))
+        (isDue, schedule) = (false, SnapshotSchedule(after: snapshot, signer.terms))
+    }
+
+    // MARK: The others
+
+    /// Returns false if it is forged.
+    mutating func note(_ signed: SignedClaim, of member: Int) -> Bool {
+        guard signed.claim == own?.signed.claim, target == nil, signatures[member]?.claim != signed.claim else {
+            return true
+        }
+        guard signer.isValid(signed, by: member) else { return false }
+        signatures[member] = signed
+        return true
+    }
+
+    /// Returns false if it is forged. A member that is on its way to a target keeps it, or it might chase newer ones for ever.
+    mutating func note(_ stable: StableCheckpoint) -> Bool {
+        guard stable.slot > newestStable.slot, target == nil || isFetching else { return true }
+        guard stable.isValid(signer) else { return false }
+        target = stable
+        fetch = fetch?.restarted(for: stable.checkpoint)
+        guard own?.snapshot.slot != stable.slot else { return true }
+        (own, isDue) = (nil, stable.slot == executed.slot)
+        if stable.slot < executed.slot { noteDivergence() }
+        return true
+    }
+
+    /// Returns false if it is false.
+    mutating func note(_ piece: SnapshotPiece, from member: Int) -> Bool {
+        piece.bytes.count <= signer.terms.batchBytes && fetch?.take(piece, from: member, signer.keys) != false
+    }
+
+    func pieces(of root: Hash, from first: Int) -> [SnapshotPiece] {
+        guard let snapshot = [stored, own?.snapshot].first(where: { $0?.checkpoint.root == root }) ?? nil else {
+            return []
+        }
+        return (0..<SnapshotFetch.piecesAtOnce).compactMap { snapshot.piece(first &+ $0) }
+    }
+
+    // MARK: Stability
+
+    /// - Parameter isStalled: no decision has come for a timeout, so the others may not have the missing blocks any more.
+    mutating func review(decidedSlot: UInt64, isStalled: Bool) {
+        if target == nil, let own {
+            signatures[me] = own.signed
+            let alike = signatures.map { $0?.claim == own.signed.claim ? $0?.signature : nil }
+            // Only a quorum makes a snapshot stable, and only then does the log let go ◆.
+            if alike.count(where: { $0 != nil }) >= signer.terms.quorum {
+                target = StableCheckpoint(own.snapshot.checkpoint, alike)
+            }
+        }
+        guard let target, storing == nil else { return }
+        if let snapshot = own?.snapshot {
+            guard snapshot.checkpoint != target.checkpoint else { return store(snapshot.signed(target.signatures)) }
+            own = nil
+            noteDivergence()
+        }
+        guard isDiverged || decidedSlot < target.slot && (isStalled || isFetching) else {
+            fetch = nil
+            return
+        }
+        if fetch == nil { fetch = SnapshotFetch(target.checkpoint, from: signatures.indices.filter { $0 != me }) }
+        guard let state = fetch?.finished else { return }
+        fetchedSnapshots += 1
+        store(Snapshot(state, after: target.checkpoint.block, signatures: target.signatures, signer))
+    }
+
+    mutating func request(now: UInt64, retry: UInt64) -> (message: Message, to: Int)? {
+        fetch?.request(now: now, retry: retry)
+    }
+
+    private mutating func noteDivergence() { if !exchange(&isDiverged, with: true) { divergences += 1 } }
+    private mutating func store(_ snapshot: Snapshot) { (storing, fetch) = ((snapshot, false), nil) }
+
+    mutating func takeSnapshotToStore() -> Snapshot? {
+        guard let (snapshot, isTaken) = storing, !isTaken else { return nil }
+        storing?.isTaken = true
+        return snapshot
+    }
+
+    mutating func noteStored() {
+        guard let snapshot = storing.take()?.snapshot else { preconditionFailure("no snapshot was being stored") }
+        needsRestore = own?.snapshot.checkpoint != snapshot.checkpoint
+        (stored, own, target, isDiverged, isDue) = (snapshot, nil, nil, false, isDue && !needsRestore)
+    }
+}

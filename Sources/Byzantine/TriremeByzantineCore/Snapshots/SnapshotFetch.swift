@@ -1,0 +1,67 @@
+// Fetches a stable snapshot piece by piece, from whichever member answers.
+
+struct SnapshotFetch {
+    /// A member answers one request with so many pieces.
+    static let piecesAtOnce: Int = 8
+
+    private let checkpoint: Checkpoint
+    private var state: [UInt8] = []
+    private var index: Int = 0
+    private var expected: Hash
+    /// Pieces of the present donor that have overtaken the expected one. They cannot be checked yet.
+    private var early: [Int: SnapshotPiece] = [:]
+    private var askedUpTo: Int = 0
+    private var asked: (donor: Int, at: UInt64)?
+    private let others: [Int]
+    private var donors: DonorRanking
+
+    init(_ checkpoint: Checkpoint, from others: [Int]) {
+        (self.checkpoint, self.others, expected) = (checkpoint, others, checkpoint.root)
+        donors = DonorRanking(members: others.count + 1)
+        state.reserveCapacity(checkpoint.byteCount)
+    }
+
+    var finished: [UInt8]? { state.count >= checkpoint.byteCount ? state : nil }
+
+    /// Returns false for a false piece. The service reads only what a quorum has signed ◆.
+    mutating func take(_ piece: SnapshotPiece, from member: Int, _ keys: any SigningKeys) -> Bool {
+        guard member == asked?.donor, piece.root == checkpoint.root, piece.index >= index, piece.index < askedUpTo
+        else {
+            return true
+        }
+        early[piece.index] = piece
+        while let next = early.removeValue(forKey: index) {
+            guard Snapshot.link(next.bytes[...], next: next.next, keys) == expected else {
+                donors.noteTimeout(of: member, after: 1_000_000)
+                asked = nil
+                return false
+            }
+            state += next.bytes
+            (index, expected) = (index + 1, next.next)
+        }
+        return true
+    }
+
+    /// What a late donor has given stays.
+    mutating func request(now: UInt64, retry: UInt64) -> (message: Message, to: Int)? {
+        if let (donor, since) = asked {
+            guard index >= askedUpTo || now >= since + retry else { return nil }
+            if index < askedUpTo {
+                donors.noteTimeout(of: donor, after: retry)
+            } else {
+                donors.noteAnswer(of: donor, after: now - since)
+            }
+        }
+        guard let donor = donors.best(of: others) else { return nil }
+        (asked, askedUpTo, early) = ((donor, now), index + Self.piecesAtOnce, [:])
+        return (.fetchPieces(root: checkpoint.root, first: index), donor)
+    }
+
+    /// The same for a newer snapshot. The donor has not been quick enough for this one.
+    func restarted(for newer: Checkpoint) -> SnapshotFetch {
+        var fetch = SnapshotFetch(newer, from: others)
+        fetch.donors = donors
+        if let donor = asked?.donor { fetch.donors.noteTimeout(of: donor, after: 0) }
+        return fetch
+    }
+}

@@ -1,0 +1,79 @@
+// What a member tells the others. It signs a vote only once that is durable.
+
+struct Voice {
+    private static let batchesPerTurn: Int = 32
+
+    private let settings: MemberSettings
+    private let signer: Signer
+    private var outbox: [ByzantineCore.Outgoing] = []
+    private var servedBytes: [Int: Int] = [:]
+    private var status: Status = Status()
+    private var durable: VotingState?
+    private var isStatusDue: Bool = false
+    private(set) var heartbeatAt: UInt64 = 0
+    /// For the leader of a view that has no base yet.
+    private(set) var viewChange: Message?
+
+    init(_ settings: MemberSettings, _ signer: Signer) {
+        (self.settings, self.signer, status.newestVersion) = (settings, signer, settings.versions.upperBound)
+    }
+
+    mutating func send(_ message: Message, to receivers: [Int]) {
+        outbox.append(ByzantineCore.Outgoing(message: message, receivers: receivers))
+    }
+    mutating func takeMessages() -> [ByzantineCore.Outgoing] {
+        servedBytes = [:]
+        return exchange(&outbox, with: [])
+    }
+
+    /// Whether that member gets so much more of what it asks for. Else a few small requests would take the whole turn.
+    mutating func takeShare(_ bytes: Int, of member: Int) -> Bool {
+        servedBytes[member, default: 0] += bytes
+        return servedBytes[member, default: 0] <= Self.batchesPerTurn * (signer.terms.batchBytes + Batch.overheadBytes)
+    }
+
+    /// Returns the votes that are new.
+    mutating func follow(_ state: VotingState) -> (prepare: SignedClaim?, viewChange: Message?) {
+        guard state != durable else { return (nil, nil) }
+        let former = exchange(&durable, with: state)
+        let isNewPrepare = state.prepare != status.prepare?.claim
+        if isNewPrepare { status.prepare = state.prepare.map(signer.sign) }
+        isStatusDue =
+            isStatusDue || isNewPrepare
+            || (state.wish, state.view, state.commit) != (status.wish, status.view, status.commit)
+        (status.view, status.wish, status.commit, status.hasBase) = (
+            state.view, state.wish, state.commit, state.tip != nil
+        )
+        let isNewView = former?.view != state.view
+        if state.tip != nil || state.isRecovering {
+            viewChange = nil
+        } else if isNewView {
+            let claim = NewView.claim(view: state.view, lock: state.lock?.claim, signer.keys)
+            viewChange = .viewChange(view: state.view, signer.sign(claim).signature, lock: state.lock)
+        }
+        return (isNewPrepare ? status.prepare : nil, isNewView ? viewChange : nil)
+    }
+
+    /// Sends each member a status, if this one has news or a heartbeat is due.
+    mutating func sendStatus(
+        now: UInt64, decided: UInt64, _ checkpoints: Checkpoints, _ ground: Agreement.Ground, _ history: History
+    ) {
+        guard
+            isStatusDue || now >= heartbeatAt || decided != status.decidedSlot
+                || checkpoints.ownClaim != status.checkpoint
+        else { return }
+        (isStatusDue, heartbeatAt) = (false, now + settings.heartbeat)
+        // Before that, the status would hide a wish that an earlier start has told.
+        guard durable != nil else { return }
+        (status.decidedSlot, status.held, status.liars) = (decided, ground.lanes.map(\.tip.mark), ground.peers.liars)
+        (status.stableSlot, status.checkpoint) = (checkpoints.newestStable.slot, checkpoints.ownClaim)
+        for member in ground.peers.others {
+            var status = status
+            if let known = ground.peers[member]?.decidedSlot, known < decided, history[known + 1] != nil {
+                status.reportedFrom = known + 1
+                status.reported = (known + 1...decided).prefix(Status.reportedSlots).compactMap { history[$0]?.id.hash }
+            }
+            send(.status(status), to: [member])
+        }
+    }
+}

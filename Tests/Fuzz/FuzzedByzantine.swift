@@ -1,0 +1,1 @@
+../TriremeServiceTests/FuzzedByzantine.swift

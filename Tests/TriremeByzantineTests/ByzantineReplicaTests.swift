@@ -1,0 +1,204 @@
+// Real members: keys, sockets, logs and threads.
+import Foundation
+import Testing
+import TriremeByzantine
+import TriremeByzantineCore
+import TriremeByzantineSimulator
+
+@Suite(.serialized) struct ByzantineReplicaTests {
+    /// Fills the log several times, since a member has 8 MiB of it.
+    private func writeMuch(at member: ByzantineReplica<Accounts>, commands: Int) async throws {
+        try await withThrowingDiscardingTaskGroup { group in
+            for _ in 0..<commands {
+                group.addTask { try await member.submit(.book(1, note: Array(repeating: 7, count: 3_000))) }
+            }
+        }
+    }
+
+    @Test func commandsNameTheirMemberAndReadsTimersAndEventsWork() async throws {
+        let firms = try Firms(7)
+        let members = try await firms.found(2..<7)
+        defer { for member in members { member.stop() } }
+        #expect(try await members[0].submit(.book(5)) == 5)
+        #expect(
+            try await members[1].submit(contentsOf: [.book(1), .book(2), .remind]).map { try $0.get() } == [1, 3, 0])
+        let (answer, position) = try await members[4].queryWithPosition(3)
+        #expect(answer == 3 && members[4].status.executedSlot <= position.slot + 1)
+        var feeds: [[FeedEntry<Accounts.Event>]] = []
+        for member in members[2...3] {
+            feeds.append(try await member.events(after: nil).prefix(4).reduce(into: []) { $0.append($1) })
+        }
+        #expect(
+            feeds[0] == feeds[1]
+                && feeds[0].map(\.value) == [.booked(by: 2), .booked(by: 3), .booked(by: 3), .reminded(by: nil)])
+        #expect(try await members[0].events(after: feeds[0][1].position).first { _ in true } == feeds[0][2])
+        #expect(try await members[2].query(2, .local) == 5)
+        #expect(
+            await refusal { try await members[0].submit(.book(1, note: Array(repeating: 0, count: 4_000))) }.contains(
+                "3584 bytes"))
+    }
+
+    @Test func membersRestartCatchUpAndRecoverWithinABoundedLog() async throws {
+        let firms = try Firms()
+        var members = try await firms.found()
+        defer { for member in members { member.stop() } }
+        members[3].stop()
+        try await writeMuch(at: members[1], commands: 4_000)
+        members[3] = try await firms.start(3)
+        #expect(try await members[3].query(1) == 4_000)
+        try await eventually { members[3].status.fetchedSnapshots > 0 }
+        #expect(
+            await refusal { try await members[3].events(after: nil).first { _ in true } }.contains(
+                "has only the events after"))
+
+        members[0].stop()
+        try FileManager.default.removeItem(atPath: "\(firms.folder)/0")
+        #expect(await refusal { try await firms.start(0) }.contains("joins: true"))
+        members[0] = try await firms.start(0, joins: true)
+        try await eventually { firms.hasLogged("has recovered") }
+        try await members[0].submit(.book(9))
+
+        // The recovered member is needed for a quorum now.
+        for member in members { member.stop() }
+        for id in [0, 2, 3] { members[id] = try await firms.start(id) }
+        #expect(try await [members[0].query(1), members[2].query(0)] == [4_000, 9])
+        #expect(members.allSatisfy { $0.status.divergences == 0 && $0.status.liars.isEmpty })
+    }
+
+    @Test func aDamagedLogMakesAMemberRecover() async throws {
+        let firms = try Firms()
+        var members = try await firms.found()
+        defer { for member in members { member.stop() } }
+        for _ in 0..<10 { try await members[2].submit(.book(1)) }
+        members[2].stop()
+        let file = try #require(FileHandle(forWritingAtPath: "\(firms.folder)/2/log/00000000.segment"))
+        try file.seek(toOffset: 5 * 4_096 + 130)
+        try file.write(contentsOf: Data([1, 2, 3, 4, 5]))
+        try file.close()
+        members[2] = try await firms.start(2)
+        try await eventually { firms.hasLogged("may have lost votes") && firms.hasLogged("has recovered") }
+        #expect(try await members[2].submit(.book(1)) == 11)
+        members[2].stop()
+        members[2] = try await firms.start(2)
+        #expect(!members[2].status.isRecovering)
+    }
+
+    @Test func aMemberWithAWrongStateTakesTheSignedOneAndRetractsItsEvents() async throws {
+        let firms = try Firms()
+        let members = try await firms.found()
+        defer { for member in members { member.stop() } }
+        try await members[0].submit(.book(1))
+        try await eventually { members.allSatisfy { $0.status.stableSlot > 0 } }
+        var events = members[3].events(after: nil).makeAsyncIterator()
+        #expect(try await events.next()?.value == .booked(by: 0))
+        try await members[0].submit(.stray(thread: "trireme-3"))
+        try await members[0].backup(to: firms.folder + "/backup")
+        try await eventually { members[3].status.fetchedSnapshots == 1 && members[3].status.isReady }
+        #expect(try await members[3].query(0) == 1 && firms.hasLogged("state differs"))
+        #expect(await refusal { try await events.next() }.contains("has only the events after"))
+    }
+
+    @Test func aBackupFoundsAClusterOfOtherMembers() async throws {
+        let (firms, successors) = (try Firms(), try Firms())
+        let (members, path) = (try await firms.found(), firms.folder + "/backup")
+        for _ in 0..<3 { try await members[1].submit(.book(2)) }
+        let slot = try await members[2].backup(to: path)
+        #expect(await refusal { try await members[2].backup(to: path) }.contains("name a new file"))
+        for member in members { member.stop() }
+        #expect(
+            await refusal { try ByzantineBackup(path: path, of: successors.configuration) }.contains(
+                "another clusterID"))
+        let backup = try ByzantineBackup(path: path, of: firms.configuration)
+        #expect(
+            await refusal { try await firms.start(0, format: true, backup: backup) }.contains(
+                "give the new cluster a new one"))
+
+        // The last member has no backup, and gets the state from the others.
+        let next = try await successors.found(0..<3, backup: backup) + [successors.start(3, joins: true)]
+        defer { for member in next { member.stop() } }
+        let (reply, position) = try await next[1].submitWithPosition(.book(1))
+        #expect(reply == 7 && position.slot > slot)
+        #expect(try await next[3].query(1) == 7)
+
+        // Neither another state nor a signature of nobody passes.
+        let bytes = try Data(contentsOf: URL(filePath: path))
+        let state = try #require(MemberCoding.split(snapshot: Array(bytes))).state
+        for place in [bytes.count - 1, bytes.count - state.count - 40] {
+            var changed = bytes
+            changed[place] ^= 1
+            try changed.write(to: URL(filePath: path))
+            #expect(
+                await refusal { try ByzantineBackup(path: path, of: firms.configuration) }.contains(
+                    "is not the state that its cluster has signed"))
+        }
+    }
+
+    /// Its first batch has a command and a half, and it sends a second one for the same place.
+    private final class Mangling: MessageFilter {
+        private let signer: Signer
+        init(_ signer: Signer) { self.signer = signer }
+
+        func hears(_ message: Message, from member: Int, send: Send) -> Bool { true }
+        func act(send: Send) {}
+        func says(_ message: Message, to member: Int, send: Send) {
+            guard case .batch(let batch) = message, batch.member == 3 else { return send(message, member) }
+            for tail in [[9, 0, 0, 0], [8, 0, 0, 0]] as [[UInt8]] {
+                send(
+                    .batch(
+                        Batch(batch.payload + tail, of: 3, after: LanePosition(LaneMark(generation: 1)), signer).signed),
+                    member)
+            }
+        }
+    }
+
+    @Test func aLiarIsNamedAndItsMalformedBatchIsPassedOver() async throws {
+        let firms = try Firms()
+        let members = try await firms.found(0..<3) + [firms.start(3, format: true, filter: { Mangling($0) })]
+        defer { for member in members { member.stop() } }
+        try await eventually { members.allSatisfy { $0.status.members.allSatisfy(\.isHeard) } }
+        Task { try await members[3].submit(.book(5)) }
+        try await eventually { members[..<3].allSatisfy { $0.status.liars == [3] && $0.status.executedSlot > 0 } }
+        #expect(try await members[0].query(3) == 0)
+        #expect(members[1].status.metrics.contains("trireme_byzantine_member_lied{member=\"3\"} 1\n"))
+        #expect(members[1].status.description.contains("provably lied: it has signed two different batches"))
+        try await eventually { firms.hasLogged("member 3 has provably lied") }
+    }
+
+    @Test func withoutAQuorumACommandsOutcomeIsUnknown() async throws {
+        let firms = try Firms()
+        let members = try await firms.found(0..<2)
+        #expect(
+            await refusal { try await members[0].submit(.book(1), timeout: .milliseconds(300)) }.contains(
+                "may have been executed"))
+        #expect(!members[0].status.isReady)
+        let waiting = Task { try await members[0].query(0) }
+        for member in members { member.stop() }
+        #expect(await refusal { try await waiting.value }.contains("has stopped"))
+        #expect(await refusal { try await members[0].submit(.book(1)) }.contains("was not executed"))
+    }
+
+    private struct First: ReplicatedService {
+        var total = 0
+        mutating func execute(_ amount: Int, in context: inout Context) -> Int { context.version }
+    }
+    private enum Later {
+        struct First: ReplicatedService {
+            static var newestVersion: Int { 2 }
+            var total = 0
+            mutating func execute(_ amount: Int, in context: inout Context) -> Int { context.version }
+        }
+    }
+
+    @Test func aVersionComesIntoForceOnceAllHaveItAndTypesNeverChange() async throws {
+        let firms = try Firms()
+        var upgraded: [ByzantineReplica<Later.First>] = []
+        for id in 0..<3 { upgraded.append(try await firms.start(id, Later.First(), format: true)) }
+        defer { for member in upgraded { member.stop() } }
+        let old = try await firms.start(3, First(), format: true)
+        #expect(try await old.submit(0) == 1)
+        old.stop()
+        #expect(await refusal { try await firms.start(3) }.contains("other types of the service"))
+        upgraded.append(try await firms.start(3, Later.First()))
+        try await eventually { try await upgraded[3].submit(0) == 2 }
+    }
+}

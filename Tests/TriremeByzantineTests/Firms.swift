@@ -1,0 +1,116 @@
+// Real members in this process, with their own keys, directories and ports, and the services that they run.
+import Foundation
+import Logging
+import Synchronization
+import Testing
+import TriremeByzantine
+import TriremeByzantineCore
+import TriremeEncryption
+
+/// Books for the member that has sent the command, and tells of each booking and of a timer.
+struct Accounts: TimedService {
+    enum Command {
+        case book(Int, note: [UInt8] = [])
+        case remind
+        /// Not deterministic: it changes the state only on this thread.
+        case stray(thread: String)
+    }
+    enum Event: Equatable {
+        case booked(by: Int?)
+        case reminded(by: Int?)
+    }
+    var balances: [Int: Int] = Dictionary(uniqueKeysWithValues: (10..<40).map { ($0, 0) })
+
+    mutating func execute(_ command: Command, in context: inout Context) -> Int {
+        if case .stray(let thread) = command {
+            if (try? String(contentsOfFile: "/proc/thread-self/comm", encoding: .utf8)) == thread + "\n" {
+                balances[0] = -1
+            }
+            return 0
+        }
+        guard case .book(let amount, _) = command, let member = context.member else {
+            context.schedule(1, after: .milliseconds(30))
+            return 0
+        }
+        balances[member, default: 0] &+= amount
+        context.emit(.booked(by: member))
+        return answer(member)
+    }
+    mutating func fire(_ timer: UInt64, in context: inout Context) { context.emit(.reminded(by: context.member)) }
+    func answer(_ member: Int) -> Int { balances[member] ?? 0 }
+}
+
+final class Firms: Sendable {
+    private struct Lines: LogHandler {
+        let take: @Sendable (String) -> Void
+        var metadata: Logger.Metadata = [:]
+        var logLevel: Logger.Level = .info
+        subscript(metadataKey key: String) -> Logger.Metadata.Value? {
+            get { metadata[key] }
+            set { metadata[key] = newValue }
+        }
+        func log(event: LogEvent) { take(event.message.description) }
+    }
+    private static let nextPort = Atomic(26_000)
+
+    let folder = "/var/tmp/trireme-firms-\(UUID().uuidString)"
+    let configuration: Configuration
+    let lines = Mutex<[String]>([])
+
+    init(_ count: Int = 4) throws {
+        try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
+        var configuration = Configuration(
+            clusterID: .random(), members: (0..<count).map { .init(id: $0, address: "127.0.0.\($0 + 1)") },
+            interface: "lo",
+            group: .init(port: UInt16(Self.nextPort.add(100, ordering: .relaxed).oldValue)))
+        (configuration.batchBytes, configuration.segments, configuration.segmentMebibytes) = (4_096, 8, count / 3)
+        configuration.refuseAfterMilliseconds = 60_000
+        for id in 0..<count {
+            let key = MemberKey()
+            try key.create(at: "\(folder)/\(id).key")
+            configuration.members[id].publicKey = key.publicKey.description
+        }
+        self.configuration = configuration
+    }
+    deinit { try? FileManager.default.removeItem(atPath: folder) }
+
+    func start<Service: ReplicatedService>(
+        _ id: Int, _ service: sending Service = Accounts(), format: Bool = false, joins: Bool = false,
+        backup: ByzantineBackup? = nil,
+        filter: (@Sendable (Signer) -> any MessageFilter)? = nil, _ edit: (inout Configuration) -> Void = { _ in }
+    ) async throws(TriremeError) -> ByzantineReplica<Service> {
+        var own = configuration
+        own.keyFile = "\(folder)/\(id).key"
+        edit(&own)
+        let logger = Logger(label: "test") { _ in Lines { [weak self] line in self?.lines.withLock { $0.append(line) } }
+        }
+        return try await ByzantineReplica(
+            own, id: id, dataDirectory: "\(folder)/\(id)", format: format, joins: joins, backup: backup,
+            service: service, logger: logger,
+            onFailure: nil, filter: filter)
+    }
+
+    func found(_ ids: Range<Int>? = nil, backup: ByzantineBackup? = nil) async throws -> [ByzantineReplica<Accounts>] {
+        var members: [ByzantineReplica<Accounts>] = []
+        for id in ids ?? configuration.members.indices {
+            members.append(try await start(id, format: true, backup: backup))
+        }
+        return members
+    }
+
+    func hasLogged(_ words: String) -> Bool { lines.withLock { $0.contains { $0.contains(words) } } }
+}
+
+func eventually(_ holds: () async throws -> Bool, sourceLocation: SourceLocation = #_sourceLocation) async throws {
+    let end = ContinuousClock.now + .seconds(60)
+    while try await !holds() {
+        try #require(.now < end, sourceLocation: sourceLocation)
+        try await Task.sleep(for: .milliseconds(10))
+    }
+}
+
+/// The message of the error that `body` throws.
+func refusal<Value>(_ body: () async throws -> Value) async -> String {
+    do { _ = try await body() } catch { return "\(error)" }
+    return "nothing was refused"
+}
