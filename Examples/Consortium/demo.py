@@ -79,20 +79,19 @@ def play(cluster: Cluster) -> None:
     shutil.copytree(cluster.folder / "member0", cluster.folder / "twin")
     members[3].kill()
     members[3] = cluster.start(3, "member3", first_address="127.0.0.9")
-    twins = [cluster.start(0, "member0"), cluster.start(0, "twin", first_address="127.0.0.9")]
     honest = members[1:]
-    wait_for("twins of member 0 run", lambda: all("member 0 is not heard" not in member.ask("status") for member in honest))
-    for twin, account in zip(twins, (8, 9)):
-        twin.tell(f"book {account} 500")
-    wait_for("one twin has sent 500 to account 8 and the other to account 9, and every honest member has the proof",
+    twins = [cluster.start(0, "member0")]
+    print("member 0 returns, and books 500 to account 8:", twins[0].ask("book 8 500"))
+    twins.append(cluster.start(0, "twin", first_address="127.0.0.9"))
+    twins[1].tell("book 9 500")
+    wait_for("its twin sends other batches under the same numbers, and every honest member has the proof",
              lambda: all("provably lied" in member.ask("status") for member in honest))
-    print("the log of member 1:", next(line for line in (cluster.folder / "member1.log").read_text().splitlines() if "lied" in line))
+    wait_for("their logs name the liar", lambda: all("member 0 has provably lied" in (cluster.folder / f"member{n}.log").read_text() for n in (1, 2, 3)))
 
-    wait_for("one of the two bookings is executed", lambda: "500" in (honest[0].ask("balance 8"), honest[0].ask("balance 9")))
     print("each honest member books 10 to account 7:", *(member.ask("book 7 10") for member in honest))
     balances = [[member.ask(f"balance {account}") for account in (7, 8, 9)] for member in honest]
     print("accounts 7, 8 and 9 at the honest members:", balances)
-    if balances not in ([["431", "500", "0"]] * 3, [["431", "0", "500"]] * 3):
+    if balances != [["431", "500", "0"]] * 3:
         sys.exit("FAILED: the honest members must agree, and execute one fork")
 
 

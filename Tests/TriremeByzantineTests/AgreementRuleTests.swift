@@ -61,6 +61,18 @@ import TriremeByzantineSimulator
         #expect(scene.status.held[1] == next.position.mark)
     }
 
+    @Test func aFetchedForkMayComeInAnyOrder() {
+        func fork(_ payload: UInt8) -> [Batch] {
+            Array(sequence(first: scene.batch(of: 1, [payload])) { scene.batch(of: 1, after: $0.position) }.prefix(16))
+        }
+        for batch in fork(1) { scene.receive(.batch(batch.signed), from: 1) }
+        let proposed = fork(2)
+        scene.propose(scene.block(after: scene.root, proposed[15]))
+        scene.step(milliseconds: 10)
+        for batch in proposed { scene.receive(.batch(batch.signed), from: 0) }
+        #expect(scene.preparedSlot == 1)
+    }
+
     @Test func aLiarCannotFillTheMemory() {
         var last = LanePosition(LaneMark(generation: 1))
         for number in UInt64(1)...32 {
@@ -159,6 +171,19 @@ import TriremeByzantineSimulator
             status.prepare = scene.signers[0].sign(Claim(prepare: scene.id(first), view: 0))
         }
         #expect(scene.status.commit == nil && scene.core.report.members[1].invalidMessages == 1)
+    }
+
+    @Test func aLockWithOneFalseSignatureAmongAllIsStillAccepted() throws {
+        scene.propose(first, batch)
+        for (member, signer) in [(0, 1), (1, 1), (2, 2)] {
+            var status = scene.status
+            status.prepare = scene.signers[signer].sign(Claim(prepare: scene.id(first), view: 0))
+            scene.core.receive(.status(status), from: member)
+        }
+        scene.step()
+        scene.tell(from: [1, 2]) { status, _ in status.wish = 1 }
+        let lock = try #require(scene.viewChanges.first ?? nil)
+        #expect(!lock.signatures.contains(nil) && scene.signers[1].isValid(lock, as: .prepare))
     }
 
     @Test func aQuorumOfCommitsOfOneViewDecides() {

@@ -91,11 +91,43 @@ import TriremeByzantineSimulator
         try await eventually { members.allSatisfy { $0.status.stableSlot > 0 } }
         var events = members[3].events(after: nil).makeAsyncIterator()
         #expect(try await events.next()?.value == .booked(by: 0))
-        try await members[0].submit(.stray(thread: "trireme-3"))
+        try await members[0].submit(.stray(threads: ["trireme-3"]))
         try await members[0].backup(to: firms.folder + "/backup")
         try await eventually { members[3].status.fetchedSnapshots == 1 && members[3].status.isReady }
-        #expect(try await members[3].query(0) == 1 && firms.hasLogged("state differs"))
+        #expect(try await members[3].query(1) == 0 && firms.hasLogged("state differs"))
         #expect(await refusal { try await events.next() }.contains("has only the events after"))
+    }
+
+    @Test func aClusterThatHasTwoStatesSaysWhyItStops() async throws {
+        let firms = try Firms()
+        let members = try await firms.found()
+        defer { for member in members { member.stop() } }
+        try await eventually { members.allSatisfy { $0.status.stableSlot > 0 } }
+        try await members[0].submit(.stray(threads: ["trireme-2", "trireme-3"]))
+        let load = Task { try await writeMuch(at: members[0], commands: 500) }
+        defer { load.cancel() }
+        try await eventually { members[1].status.stall?.contains("make the service deterministic") == true }
+        #expect(!members[1].status.isReady)
+    }
+
+    @Test func anOldCopyGivesNoStaleReadAndAMemberEndsWhenItsDirectoryGoes() async throws {
+        let firms = try Firms()
+        var members = try await firms.found()
+        defer { for member in members { member.stop() } }
+        #expect(try await members[3].query(0) == 0)
+        members[3].stop()
+        try FileManager.default.copyItem(atPath: firms.folder + "/3", toPath: firms.folder + "/copy")
+        members[3] = try await firms.start(3)
+        #expect(try await members[3].query(0) == 0)
+        try await members[0].submit(.book(7))
+        try FileManager.default.removeItem(atPath: firms.folder + "/3")
+        try await eventually {
+            members[3].status.failure?.message.contains("was deleted or moved while this member ran") == true
+        }
+        try FileManager.default.moveItem(atPath: firms.folder + "/copy", toPath: firms.folder + "/3")
+        members[3] = try await firms.start(3)
+        #expect(try await members[3].query(0) == 7)
+        try await eventually { firms.hasLogged("runs on an old copy") }
     }
 
     @Test func aBackupFoundsAClusterOfOtherMembers() async throws {
@@ -104,6 +136,8 @@ import TriremeByzantineSimulator
         for _ in 0..<3 { try await members[1].submit(.book(2)) }
         let slot = try await members[2].backup(to: path)
         #expect(await refusal { try await members[2].backup(to: path) }.contains("name a new file"))
+        for member in members[..<2] { member.stop() }
+        #expect(try await members[2].backup(to: path + "2", allowStale: true) == slot)
         for member in members { member.stop() }
         #expect(
             await refusal { try ByzantineBackup(path: path, of: successors.configuration) }.contains(
@@ -112,6 +146,10 @@ import TriremeByzantineSimulator
         #expect(
             await refusal { try await firms.start(0, format: true, backup: backup) }.contains(
                 "give the new cluster a new one"))
+
+        #expect(
+            await refusal { try await successors.start(0, First(), format: true, backup: backup) }.contains(
+                "cannot read the snapshot"))
 
         // The last member has no backup, and gets the state from the others.
         let next = try await successors.found(0..<3, backup: backup) + [successors.start(3, joins: true)]
@@ -142,7 +180,7 @@ import TriremeByzantineSimulator
         func act(send: Send) {}
         func says(_ message: Message, to member: Int, send: Send) {
             guard case .batch(let batch) = message, batch.member == 3 else { return send(message, member) }
-            for tail in [[9, 0, 0, 0], [8, 0, 0, 0]] as [[UInt8]] {
+            for tail in [[9, 0, 0, 0], [8, 0, 0, 0]] as [[UInt8]] where !batch.payload.isEmpty {
                 send(
                     .batch(
                         Batch(batch.payload + tail, of: 3, after: LanePosition(LaneMark(generation: 1)), signer).signed),
@@ -157,8 +195,8 @@ import TriremeByzantineSimulator
         defer { for member in members { member.stop() } }
         try await eventually { members.allSatisfy { $0.status.members.allSatisfy(\.isHeard) } }
         Task { try await members[3].submit(.book(5)) }
-        try await eventually { members[..<3].allSatisfy { $0.status.liars == [3] && $0.status.executedSlot > 0 } }
-        #expect(try await members[0].query(3) == 0)
+        try await eventually { members[..<3].allSatisfy { $0.status.liars == [3] } }
+        for _ in 0..<3 { #expect(try await members[0].query(3) == 0) }
         #expect(members[1].status.metrics.contains("trireme_byzantine_member_lied{member=\"3\"} 1\n"))
         #expect(members[1].status.description.contains("provably lied: it has signed two different batches"))
         try await eventually { firms.hasLogged("member 3 has provably lied") }
@@ -187,6 +225,13 @@ import TriremeByzantineSimulator
             var total = 0
             mutating func execute(_ amount: Int, in context: inout Context) -> Int { context.version }
         }
+    }
+
+    @Test func membersThatWereFoundedWithOtherStatesSaySo() async throws {
+        let firms = try Firms()
+        let members = try await [firms.start(0, First(), format: true), firms.start(1, First(total: 1), format: true)]
+        defer { for member in members { member.stop() } }
+        try await eventually { firms.hasLogged("member 1 says that it was founded with another state") }
     }
 
     @Test func aVersionComesIntoForceOnceAllHaveItAndTypesNeverChange() async throws {

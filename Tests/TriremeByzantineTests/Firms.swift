@@ -12,8 +12,8 @@ struct Accounts: TimedService {
     enum Command {
         case book(Int, note: [UInt8] = [])
         case remind
-        /// Not deterministic: it changes the state only on this thread.
-        case stray(thread: String)
+        /// Not deterministic: it changes the state only on these threads.
+        case stray(threads: [String])
     }
     enum Event: Equatable {
         case booked(by: Int?)
@@ -22,10 +22,9 @@ struct Accounts: TimedService {
     var balances: [Int: Int] = Dictionary(uniqueKeysWithValues: (10..<40).map { ($0, 0) })
 
     mutating func execute(_ command: Command, in context: inout Context) -> Int {
-        if case .stray(let thread) = command {
-            if (try? String(contentsOfFile: "/proc/thread-self/comm", encoding: .utf8)) == thread + "\n" {
-                balances[0] = -1
-            }
+        if case .stray(let threads) = command {
+            let thread = try? String(contentsOfFile: "/proc/thread-self/comm", encoding: .utf8)
+            if threads.contains(where: { $0 + "\n" == thread }) { balances[1] = -1 }
             return 0
         }
         guard case .book(let amount, _) = command, let member = context.member else {

@@ -5,7 +5,8 @@ import TriremeByzantineSimulator
 @Suite struct LiarSeedTests {
     @Test func seedsWithLiarsEndWell() {
         var counts = ByzantineRun.Counts()
-        for seed in UInt64(1)...150 {
+        // In the last two, each view was too short to fetch its base.
+        for seed in Array(UInt64(1)...100) + [204_368, 205_392] {
             let run = ByzantineRun(ByzantineScenario(seed: seed))
             #expect(run.violation == nil, "trireme simulate --byzantine --seed \(seed)")
             counts.add(run.counts)

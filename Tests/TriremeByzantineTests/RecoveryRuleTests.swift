@@ -64,6 +64,28 @@ import TriremeByzantineCore
         #expect(donors == [0, 1, 2])
     }
 
+    @Test func aFetchThatGetsOnIsFinishedAndItsDonorKeepsTheSnapshot() throws {
+        let scene = Scene()
+        let blocks = Array(sequence(first: scene.root) { scene.block(after: $0) }.prefix(3))
+        let (old, new) = (
+            Snapshot(Array(1...12), after: blocks[1], scene.signers[0]),
+            Snapshot([], after: blocks[2], scene.signers[0])
+        )
+        scene.step(milliseconds: 160)
+        scene.receive(stable(old, by: [0, 1, 2], in: scene), from: 0)
+        scene.receive(.piece(try piece(0, of: old)), from: 0)
+        scene.receive(stable(new, by: [0, 1, 2], in: scene), from: 0)
+        scene.receive(.piece(try piece(1, of: old)), from: 0)
+        #expect(scene.stored.map(\.slot) == [1])
+
+        scene.receive(.fetchPieces(root: old.checkpoint.root, first: 1), from: 1)
+        scene.step(milliseconds: 160)
+        scene.receive(stable(new, by: [0, 1, 2], in: scene), from: 0)
+        scene.receive(.fetchPieces(root: old.checkpoint.root, first: 1), from: 1)
+        #expect(
+            scene.stored.map(\.slot) == [1, 2] && scene.sent.count { if case .piece = $0 { true } else { false } } == 2)
+    }
+
     @Test func aFalseSnapshotNeverReachesTheService() throws {
         let scene = Scene()
         let block = scene.block(after: scene.block(after: scene.root))
@@ -139,6 +161,30 @@ import TriremeByzantineCore
         #expect(scene.core.report.decidedSlot == last.slot && scene.core.report.isRecovering)
         scene.tell(from: [1])
         #expect(!scene.core.report.isRecovering)
+    }
+
+    @Test func anOldCopyDoesNotTakeADecidedBatchForItsOwn() {
+        let scene = Scene()
+        let copy = scene.records
+        scene.restart()
+        let earlier = scene.core.seal([])
+        scene.restart(on: copy)
+        let later = scene.core.seal([])
+        #expect(later.mark == earlier.mark && later.hash != earlier.hash)
+    }
+
+    @Test func aSnapshotCanBeAskedForWhileTheTimeStandsStill() throws {
+        let scene = Scene()
+        let first = decide(1, after: scene.root, in: scene)
+        let claim = try #require(scene.status.checkpoint).claim
+        scene.tell(from: [0, 1]) { status, member in status.checkpoint = scene.signers[member].sign(claim) }
+        var (block, last) = (first, LanePosition(LaneMark(generation: 1)))
+        while scene.status.checkpoint == nil, block.slot < 100 {
+            let batch = Batch([], of: 1, after: last, asksForSnapshot: true, scene.signers[1])
+            (block, last) = (scene.block(after: block, batch), batch.position)
+            scene.report(block, batch, by: [0, 1])
+        }
+        #expect(block.slot == 66)
     }
 
     @Test func anOldCopyOfTheDirectoryStopsVoting() {

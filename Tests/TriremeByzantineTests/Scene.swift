@@ -22,7 +22,7 @@ final class Scene {
     /// While it is set, nothing becomes durable.
     var isDiskStalled = false
     var state: [UInt8] = [1]
-    private var records: [Record] = []
+    private(set) var records: [Record] = []
     private var pending: [LogWork] = []
     private var steps: UInt64 = 0
     private var now: UInt64 = 0
@@ -75,11 +75,14 @@ final class Scene {
         }
     }
 
-    func restart() {
+    /// - Parameter copy: the member starts on these older records instead.
+    func restart(on copy: [Record]? = nil) {
+        var settings = MemberSettings(me: me)
+        (settings.salt, records) = (UInt64(records.count), copy ?? records)
         var contents = LogContents(signers[me].keys)
         for record in records { contents.add(record) }
         core = ByzantineCore(
-            MemberSettings(me: me), signers[me], snapshot: stored.last ?? founding, log: contents, hasLostVotes: false,
+            settings, signers[me], snapshot: stored.last ?? founding, log: contents, hasLostVotes: false,
             wallClock: Self.wallClock)
         (pending, steps, sent) = ([], 0, [])
         step()

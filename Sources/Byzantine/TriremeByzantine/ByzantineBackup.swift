@@ -11,7 +11,7 @@ import TriremeByzantineCore
 public struct ByzantineBackup: Sendable {
     /// The cluster whose state it is.
     public let cluster: ClusterID
-    private let snapshot: Snapshot
+    let snapshot: Snapshot
 
     /// The last slot that its state has executed. All founders of a new cluster need a backup of the same slot.
     public var slot: UInt64 { snapshot.slot }
@@ -47,12 +47,6 @@ public struct ByzantineBackup: Sendable {
             throw refusal("is not the state that its cluster has signed: copy it again, or get it from another member")
         }
         (cluster, self.snapshot) = (configuration.clusterID, snapshot)
-    }
-
-    /// Slots and time go on from the backup, so positions still rise.
-    func founding(_ signer: Signer) -> Snapshot {
-        let block = snapshot.checkpoint.block
-        return Snapshot(founding: snapshot.state, slot: block.slot, time: block.time, version: block.version, signer)
     }
 
     static func refuseExisting(_ path: String) throws(TriremeError) {

@@ -5,13 +5,12 @@ public struct ByzantineEvents<Service: ReplicatedService>: AsyncSequence, Sendab
     /// Reads the events one after the other.
     public struct AsyncIterator: AsyncIteratorProtocol {
         fileprivate var source: ByzantineEvents
-        fileprivate let retractions: Int
         fileprivate var taken: ArraySlice<EventStore.Entry> = []
 
         /// Waits for the next event.
         public mutating func next() async throws(TriremeError) -> FeedEntry<Service.Event>? {
             if taken.isEmpty {
-                taken = try await source.store.entries(after: source.position, retractions: retractions)
+                taken = try await source.store.entries(after: source.position, retractions: source.retractions)
             }
             guard let entry = taken.popFirst() else { return nil }
             source.position = entry.position
@@ -28,7 +27,8 @@ public struct ByzantineEvents<Service: ReplicatedService>: AsyncSequence, Sendab
     let store: EventStore
     let coder: ServiceCoder<Service>
     var position: FeedPosition?
+    let retractions: Int
 
     /// Each pass begins at the same position.
-    public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(source: self, retractions: store.retractions) }
+    public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(source: self) }
 }

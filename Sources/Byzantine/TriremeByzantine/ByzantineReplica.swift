@@ -218,26 +218,27 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
     ///
     /// - Parameter position: that of the last event that the consumer has; `nil` for all that the cluster ever emitted.
     public func events(after position: FeedPosition?) -> ByzantineEvents<Service> {
-        ByzantineEvents(store: shared.events, coder: coder, position: position)
+        ByzantineEvents(store: shared.events, coder: coder, position: position, retractions: shared.events.retractions)
     }
 
     // MARK: Operation
 
     /// How this member and the others fare, and who has provably lied.
-    public var status: ByzantineStatus { shared.status.withLock { $0 } }
+    public var status: ByzantineStatus { shared.status }
 
     /// Has all members take a snapshot, and writes it to a new file once a quorum has signed it. It has every command that was acknowledged before.
     ///
+    /// - Parameter allowStale: writes the newest signed snapshot that this member has, and needs no quorum. It lacks the commands after its slot.
     /// - Returns: its slot.
-    @discardableResult public func backup(to path: String, timeout: Duration = .seconds(120)) async throws(TriremeError)
-        -> UInt64
+    @discardableResult public func backup(to path: String, allowStale: Bool = false, timeout: Duration = .seconds(120))
+        async throws(TriremeError) -> UInt64
     {
         try ByzantineBackup.refuseExisting(path)
         let end = ContinuousClock.now + timeout
-        var outcome = try await run(.snapshot, timeout: timeout)
-        let first = outcome.position.slot
+        var outcome = try await run(.snapshot(isNew: !allowStale), timeout: nil)
+        let first = allowStale ? 0 : outcome.position.slot
         while true {
-            if let snapshot = outcome.snapshot, snapshot.slot >= first {
+            if let snapshot = outcome.snapshot, snapshot.slot >= first, !snapshot.checkpoint.isFounding {
                 let terms = shared.setup.terms
                 if let failure = await awayFromTasks({ ByzantineBackup.write(snapshot, terms, to: path) }) {
                     throw failure
@@ -245,13 +246,12 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
                 return snapshot.slot
             }
             // Members ignore a request that comes soon after a snapshot.
-            try? await Task.sleep(for: .milliseconds(100))
-            guard .now < end else {
+            try? await Task.sleep(for: .milliseconds(10))
+            guard .now < end, !allowStale else {
                 throw TriremeError(
-                    .unavailable,
-                    "no quorum has signed a snapshot in time, so no backup was written: see the member's status")
+                    .unavailable, "no quorum has signed a snapshot, so no backup was written: see the member's status")
             }
-            outcome = try await run(.snapshot, timeout: end - .now)
+            outcome = try await run(.snapshot(isNew: true), timeout: end - .now)
         }
     }
 

@@ -1,7 +1,7 @@
 // How a member fares, for the service around it and for its operator.
 import TriremeByzantineCore
 
-/// What one member knows of itself and of the others. It is at most 20 ms old while the member's thread runs.
+/// What one member knows of itself and of the others. It is at most 40 ms old, unless the member's thread is held up.
 public struct ByzantineStatus: Sendable, CustomStringConvertible {
     /// One member, as this one sees it. A liar may say anything of itself.
     public struct Member: Sendable {
@@ -23,8 +23,10 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
 
     /// The member that tells this.
     public let id: Int
-    /// Whether it hears a quorum of voting members, and has a sound state.
+    /// Whether it hears a quorum of voting members, has a sound state, and is not stalled.
     public internal(set) var isReady: Bool = false
+    /// Why it has executed nothing for two seconds although commands wait, if that is so.
+    public internal(set) var stall: String?
     /// Why it has ended by itself, if it has.
     public internal(set) var failure: TriremeError?
     /// It rises by one with each change of the leader.
@@ -64,7 +66,8 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
         members = report.members.enumerated().map { id, member in
             let isHeard = member.silentMicroseconds ?? .max < 1_000_000
             return Member(
-                id: id, isHeard: isHeard, isVoting: isHeard && member.hasBase, decidedSlot: member.decidedSlot,
+                id: id, isHeard: isHeard, isVoting: isHeard && member.hasBase && !member.hasOtherFounding,
+                decidedSlot: member.decidedSlot,
                 lie: member.lie.map(Self.sentence), invalidMessages: member.invalidMessages)
         }
         isReady = members.count(where: \.isVoting) >= quorum && report.isStateSound && !report.isFetchingSnapshot
@@ -81,7 +84,9 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
     public var description: String {
         let standing =
             failure.map { "has ended (\($0))" }
-            ?? (isRecovering ? "recovers, and counts as faulty" : isReady ? "is ready" : "is not ready")
+            ?? (isRecovering
+                ? "recovers, and counts as faulty"
+                : isReady ? "is ready" : "is not ready" + (stall.map { " (\($0))" } ?? ""))
         let head =
             "member \(id) \(standing): view \(view), leader \(leader), decided \(decidedSlot), executed \(executedSlot), stable \(stableSlot)"
         let others = members.filter { $0.id != id }.map { member in

@@ -75,7 +75,7 @@ package final class ByzantineCore {
     package var storedSnapshot: Snapshot { checkpoints.stored }
 
     package var report: CoreReport {
-        CoreReport(agreement, checkpoints, ground.peers, timer, terms: terms, me: me)
+        CoreReport(agreement, checkpoints, ground, timer, terms: terms, me: me)
     }
     /// Of batches and blocks. It walks through all of them.
     package var heldBytes: Int {
@@ -134,7 +134,8 @@ package final class ByzantineCore {
     private func beginGeneration(hasLostVotes: Bool) {
         let used = ground.lanes[me].tip.mark.generation
         agreement.beginGeneration(hasLostVotes: hasLostVotes, above: used, wallClock: ground.wallClock)
-        sealed = LanePosition(LaneMark(generation: agreement.state.generation))
+        // An old copy of the directory repeats a generation. It must not take that one's batches for its own ◆, or a read would be stale.
+        sealed = LanePosition(LaneMark(generation: agreement.state.generation), hash: Hash(settings.salt, 0, 0, 0))
     }
 
     // MARK: Messages
@@ -149,7 +150,7 @@ package final class ByzantineCore {
     private func take(_ message: Message, from member: Int, isLinkBusy: Bool) -> Bool {
         switch message {
         case .status(let status): return take(status, from: member, isLinkBusy: isLinkBusy)
-        case .batch(let batch): return take(batch)
+        case .batch(let batch): return take(batch, from: member)
         case .propose(let view, let block):
             guard block.cut.count == terms.members else { return false }
             let held = HeldBlock(block, id: block.id(signer.keys))
@@ -173,7 +174,7 @@ package final class ByzantineCore {
             }
         case .stable(let stable): return checkpoints.note(stable)
         case .fetchPieces(let root, let first):
-            guard !isLinkBusy, voice.takeShare(SnapshotFetch.piecesAtOnce * terms.batchBytes, of: member) else { break }
+            guard voice.takeShare(SnapshotFetch.piecesAtOnce * terms.batchBytes, of: member) else { break }
             for piece in checkpoints.pieces(of: root, from: first) { voice.send(.piece(piece), to: [member]) }
         case .piece(let piece): return checkpoints.note(piece, from: member)
         case .lie(let lie): return (0..<terms.members).contains(lie.member) && note(lie)
@@ -205,10 +206,10 @@ package final class ByzantineCore {
     }
 
     /// Only its origin can sign a batch ◆, so no leader can forge a command.
-    private func take(_ signed: SignedBatch) -> Bool {
+    private func take(_ signed: SignedBatch, from sender: Int) -> Bool {
         let (member, mark) = (signed.member, signed.mark)
         guard (0..<terms.members).contains(member), signed.payload.count <= terms.batchBytes, mark.generation > 0,
-            mark.sequence > 1 || mark.sequence == 1 && signed.parent == .zero
+            mark.sequence > 0
         else { return false }
         let known =
             mark > ground.lanes[member].decided.mark ? ground.lanes[member][mark] : history.batch(mark, of: member)
@@ -221,7 +222,7 @@ package final class ByzantineCore {
         guard signer.isValid(batch.claim, by: member) else { return false }
         if let known, known.position != batch.position { _ = note(Lie(of: member, known.claim, batch.claim)) }
         if isTaken { ground.lanes[member].add(batch) }
-        ground.tree.offer(batch, ground.lanes)
+        ground.tree.offer(batch, from: sender, ground.lanes)
         return true
     }
 
@@ -267,6 +268,7 @@ package final class ByzantineCore {
         castDurableVotes()
         agreement.lock(&ground)
         learnDecisions()
+        watchOwnLane()
         watchLeader()
         agreement.recover(ground.peers)
         if agreement.state.isRecovering, maySeal, undecidedOwnBatches == 0 { seal([]) }
@@ -306,7 +308,10 @@ package final class ByzantineCore {
         while hasRoom, case let ready = reportedBlocks(), !ready.isEmpty {
             for block in ready where hasRoom { decide(block) }
         }
-        // The order has a batch of this member that this start has not sealed. So its directory is an old copy, or was formatted again.
+    }
+
+    /// If the order has a batch of this member that this start has not sealed, its directory is an old copy, or was formatted again ◆.
+    private func watchOwnLane() {
         let own = ground.lanes[me]
         if own.decided.mark.generation >= sealed.mark.generation, own.tip != sealed {
             beginGeneration(hasLostVotes: true)

@@ -6,6 +6,9 @@ package struct CoreReport: Sendable {
         package let silentMicroseconds: UInt64?
         package let decidedSlot: UInt64
         package let hasBase: Bool
+        /// It has signed another state for the slot of this member's newest snapshot.
+        package let hasOtherState: Bool
+        package let hasOtherFounding: Bool
         package let invalidMessages: UInt64
         package let lie: Lie?
     }
@@ -15,6 +18,7 @@ package struct CoreReport: Sendable {
     package let isRecovering: Bool
     package let isFetchingSnapshot: Bool
     package let isStateSound: Bool
+    package let hasUndecidedBatches: Bool
     package let decidedSlot: UInt64
     package let executed: Block
     package let stableSlot: UInt64
@@ -25,10 +29,13 @@ package struct CoreReport: Sendable {
     package let members: [Member]
 
     init(
-        _ agreement: Agreement, _ checkpoints: Checkpoints, _ peers: Peers, _ timer: ViewTimer, terms: ClusterTerms,
+        _ agreement: Agreement, _ checkpoints: Checkpoints, _ ground: Agreement.Ground, _ timer: ViewTimer,
+        terms: ClusterTerms,
         me: Int
     ) {
-        let state = agreement.state
+        let (state, peers, own) = (agreement.state, ground.peers, checkpoints.ownClaim?.claim)
+        let founding = state.isRecovering ? nil : checkpoints.founding
+        hasUndecidedBatches = ground.lanes[me].undecidedCount > 0
         (view, leader, isRecovering, decidedSlot) = (
             state.view, agreement.leader, state.isRecovering, state.decided.slot
         )
@@ -41,6 +48,9 @@ package struct CoreReport: Sendable {
                 silentMicroseconds: member == me ? 0 : peers.heardAt(member).map { timer.now - $0 },
                 decidedSlot: member == me ? state.decided.slot : peers[member]?.decidedSlot ?? 0,
                 hasBase: member == me ? state.tip != nil : peers[member]?.hasBase ?? false,
+                hasOtherState: peers[member]?.checkpoint.map { $0.claim.place == own?.place && $0.claim != own }
+                    ?? false,
+                hasOtherFounding: founding != nil && peers[member]?.founding ?? founding != founding,
                 invalidMessages: peers.invalidMessages(of: member), lie: peers.lie(of: member))
         }
     }

@@ -39,6 +39,8 @@ package struct Status: Equatable, Sendable {
     package var stableSlot: UInt64 = 0
     /// For the sender's newest snapshot, while that is not stable.
     package var checkpoint: SignedClaim?
+    /// The hash of the state with which the sender was founded, until a snapshot is stable.
+    package var founding: Hash?
     package var newestVersion: UInt64 = 0
     /// One bit for each member against which the sender has a proof.
     package var liars: UInt8 = 0

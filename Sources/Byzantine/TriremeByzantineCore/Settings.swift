@@ -48,7 +48,7 @@ package struct MemberSettings: Sendable {
     package var heartbeat: UInt64 = 20_000
     /// Own undecided batches at most. Half a lane's window leaves room for a member that learns of decisions late.
     package var windowBatches: Int = Int(ClusterTerms.laneWindow / 2)
-    /// Random, and below a million. A member that has lost its disk adds it to its generation, which it then has never used.
+    /// Random. It makes this start's batches unlike those of any other, even of one that has the same generation.
     package var salt: UInt64 = 0
 
     package init(me: Int) { self.me = me }

@@ -67,6 +67,7 @@ struct Voice {
         guard durable != nil else { return }
         (status.decidedSlot, status.held, status.liars) = (decided, ground.lanes.map(\.tip.mark), ground.peers.liars)
         (status.stableSlot, status.checkpoint) = (checkpoints.newestStable.slot, checkpoints.ownClaim)
+        status.founding = durable?.isRecovering == true ? nil : checkpoints.founding
         for member in ground.peers.others {
             var status = status
             if let known = ground.peers[member]?.decidedSlot, known < decided, history[known + 1] != nil {

@@ -52,7 +52,7 @@ struct Keygen: ParsableCommand {
 
     func run() throws {
         do {
-            if member {
+            if member || list && (try? MemberKey(path: path)) != nil {
                 let key = list ? try MemberKey(path: path) : MemberKey()
                 if !list { try key.create(at: path) }
                 return Terminal.say(key.publicKey.description)

@@ -111,7 +111,7 @@ package final class ByzantineRun {
         switch event {
         case .start:
             let state = SimulatedService().snapshot(bytes: scenario.stateBytes)
-            member.start(founding: state, wallClock: wallClock(of: member), salt: random.below(1_000_000))
+            member.start(founding: state, wallClock: wallClock(of: member), salt: random.next())
         case .message(let message, let sender):
             trace?("\(now) \(process) gets from \(sender): \(message)")
             guard member.liar?.hears(message, from: sender, send: { send($0, from: process, to: $1) }) != false else {

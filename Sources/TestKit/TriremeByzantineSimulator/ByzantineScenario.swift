@@ -48,7 +48,7 @@ package struct ByzantineScenario: Sendable {
         diskTime = random.oneOf([200, 2_000, isCalm ? 4_000 : 25_000])
         lossPercent = isCalm ? 0 : random.oneOf([0, 0, 3, 20])
         snapshotIntervalBytes = random.oneOf([3_000, 10_000, 40_000])
-        stateBytes = random.oneOf([16, 100, 700])
+        stateBytes = random.oneOf([16, 100, 1_200])
         // The first leaders are the most dangerous liars.
         let first = random.oneOf([0, 0, 1, Int(random.below(UInt64(members)))])
         for number in 0..<(members - 1) / 3 where random.below(8) != 0 {

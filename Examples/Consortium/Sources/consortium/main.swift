@@ -9,13 +9,13 @@ func fail(_ message: String) -> Never {
     exit(1)
 }
 
-/// Books 1 to each account, a thousand in each call, and eight calls at a time.
+/// Books 1 to each account, 250 in each call, and 32 calls at a time.
 func fill(accounts: Int, at replica: ByzantineReplica<Ledger>) async throws {
     try await withThrowingDiscardingTaskGroup { group in
-        for task in 0..<8 {
+        for task in 0..<32 {
             group.addTask {
-                for first in stride(from: 1_000 * task, to: accounts, by: 8_000) {
-                    let commands = (first..<min(first + 1_000, accounts)).map {
+                for first in stride(from: 250 * task, to: accounts, by: 8_000) {
+                    let commands = (first..<min(first + 250, accounts)).map {
                         Ledger.Command.book(account: $0, amount: 1)
                     }
                     for reply in try await replica.submit(contentsOf: commands) { _ = try reply.get() }

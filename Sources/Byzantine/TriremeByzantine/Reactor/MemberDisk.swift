@@ -71,12 +71,14 @@ final class MemberDisk {
             guard let records = MemberCoding.records(in: payload) else {
                 throw StorageError(.version, "log: \(path) was written by a newer release: start that one")
             }
-            for record in records { found.contents.add(record) }
-            // A recovery after the damage has made up for it.
-            if found.contents.state?.isRecovering == true { found.loss = nil }
+            for record in records {
+                found.contents.add(record)
+                // A recovery after the damage makes up for it.
+                if case .state(let state) = record, state.isRecovering { found.loss = nil }
+            }
         }
         terms = setup.terms
-        if log.isForgetful { found.loss = log.recovery.loss ?? "its data directory is new, or was damaged" }
+        if log.isForgetful { found.loss = "its data directory is new, or its log is damaged" }
         try readSnapshot(setup.signer, into: &found)
     }
 

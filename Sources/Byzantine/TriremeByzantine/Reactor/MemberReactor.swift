@@ -46,7 +46,7 @@ final class MemberReactor {
             let isBehind = try turn(core, disk)
             if !hasStarted, !isBehind, disk.durableSteps > 0 {
                 disk.noteLossRecorded()
-                reporter.report(core.report, runner, links, now: .max)
+                reporter.report(core.report, runner, links, atOnce: true)
                 hasStarted = true
                 started()
             }
@@ -78,12 +78,15 @@ final class MemberReactor {
         )
     {
         let (setup, signer) = (shared.setup, shared.setup.signer)
+        // A backup that the service cannot read must not leave a formatted directory behind either.
+        let founding = start == .again ? nil : try runner.founding(from: backup?.snapshot, signer)
         var found = MemberDisk.Found(contents: LogContents(setup.keys))
         let firstFile = UInt32(setup.links.count) * UDPNetwork.files
         let disk = try Self.storing { () throws(StorageError) in
             try MemberDisk(at: path, start, setup, ring: ring.ring, firstFile: firstFile, found: &found)
         }
         self.disk = disk
+        shared.watch(FileWatch(disk.log.device.directory))
         if let stored = found.contents.state?.terms {
             try setup.check(stored: stored, in: path)
         } else if start == .again, found.loss == nil {
@@ -93,9 +96,7 @@ final class MemberReactor {
         }
         if let loss = found.loss { shared.log(.warning, "this member may have lost votes, since \(loss)") }
         let snapshot =
-            if let known = found.snapshot ?? backup?.founding(signer) { known } else {
-                Snapshot(founding: try runner.snapshot(), signer)
-            }
+            if let known = found.snapshot ?? founding { known } else { try runner.founding(from: nil, signer) }
         if start == .founding {
             disk.store(snapshot)
             while disk.isWritingSnapshot {
@@ -141,6 +142,7 @@ final class MemberReactor {
     /// Returns whether execution has more to do.
     private func turn(_ core: ByzantineCore, _ disk: MemberDisk) throws(TriremeError) -> Bool {
         let now = trm_monotonic_nanoseconds()
+        try shared.checkFiles(now: now)
         if try takeDiskEvents(disk) { core.noteSnapshotStored() }
         core.noteDurable(steps: disk.durableSteps)
         for link in links {
@@ -155,7 +157,7 @@ final class MemberReactor {
         try carryOut(core, disk, now: now)
         let isBehind = try runner.execute(core) { _ = trm_ring_submit(ring.ring) }
         if runner.seal(into: core) { return true }
-        reporter.report(core.report, runner, links, now: now)
+        reporter.report(core.report, runner, links)
         return isBehind
     }
 

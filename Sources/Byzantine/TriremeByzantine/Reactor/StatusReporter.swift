@@ -1,4 +1,5 @@
 // Publishes a member's status, and logs what an operator has to know of its changes. The reactor's thread.
+import CTrireme
 import TriremeByzantineCore
 
 struct StatusReporter {
@@ -8,25 +9,45 @@ struct StatusReporter {
 
     private let shared: MemberShare
     private var last: ByzantineStatus
+    private var stalls: StallWatch
+    /// When each member was last heard, or else this member's first report.
+    private var heardAt: [Int: UInt64] = [:]
     private var untimelySlot: UInt64 = 0
     private var dueAt: UInt64 = 0
     private var quietUntil: [String: UInt64] = [:]
     private var now: UInt64 = 0
 
-    init(_ shared: MemberShare) { (self.shared, last) = (shared, ByzantineStatus(id: shared.setup.settings.me)) }
-
-    /// - Parameter time: `.max` reports at once.
+    init(_ shared: MemberShare) {
+        (self.shared, last) = (shared, ByzantineStatus(id: shared.setup.settings.me))
+        stalls = StallWatch(faults: shared.setup.terms.faults)
+    }
     mutating func report(
-        _ core: @autoclosure () -> CoreReport, _ runner: any ServiceRunner, _ links: [PeerLink], now time: UInt64
+        _ core: @autoclosure () -> CoreReport, _ runner: any ServiceRunner, _ links: [PeerLink], atOnce: Bool = false
     ) {
-        guard time >= dueAt else { return }
-        if time < .max { (now, dueAt) = (time, time + Self.everyNanoseconds) }
+        now = trm_monotonic_nanoseconds()
+        guard atOnce || now >= dueAt else { return }
+        dueAt = now + Self.everyNanoseconds
         let report = core()
         var status = ByzantineStatus(report, id: last.id, quorum: shared.setup.terms.quorum)
         status.executedCommands = runner.executedCommands
         for link in links { status.members[link.peer].droppedDatagrams = link.droppedDatagrams }
-        shared.status.withLock { [status] in $0 = status }
+        status.stall = stalls.reason(report, now: now)
+        status.isReady = status.isReady && status.stall == nil
+        shared.publish(status, now: now)
         logChanges(to: status)
+        if let stall = status.stall { warnRarely(stall, "this member executes nothing, since \(stall)") }
+        for (id, member) in report.members.enumerated() where member.hasOtherFounding {
+            warnRarely(
+                "founding \(id)",
+                "member \(id) says that it was founded with another state or backup than this member; that of a quorum will replace the other"
+            )
+        }
+        if report.executed.time > trm_realtime_nanoseconds() / 1_000 + 2 * ClusterTerms.clockTolerance {
+            warnRarely(
+                "ahead",
+                "the agreed time is ahead of this member's clock, and never goes back: check the clocks; if they are right, timers wait until they have caught up"
+            )
+        }
         if exchange(&untimelySlot, with: report.untimelySlot) != report.untimelySlot {
             warnRarely(
                 "time",
@@ -42,7 +63,7 @@ struct StatusReporter {
             shared.log(
                 status.isRecovering ? .warning : .notice,
                 status.isRecovering
-                    ? "this member has lost its data directory, or runs on an old copy: it casts no votes, and counts as faulty, until a quorum of the others has decided a few dozen slots"
+                    ? "this member has lost its data directory or a part of it, or runs on an old copy: it casts no votes, and counts as faulty, until a quorum of the others has decided a few dozen slots"
                     : "this member has recovered, and votes again")
         }
         if status.fetchedSnapshots > last.fetchedSnapshots {
@@ -66,7 +87,10 @@ struct StatusReporter {
                     "invalid \(member.id)",
                     "member \(member.id) sends invalid messages (\(member.invalidMessages) so far), which are dropped")
             }
-            if !member.isHeard, member.droppedDatagrams > max(former?.droppedDatagrams ?? 0, 20) {
+            let since = member.isHeard ? now : heardAt[member.id] ?? now
+            heardAt[member.id] = since
+            // Some are dropped whenever a member starts.
+            if now - since > 3_000_000_000, member.droppedDatagrams > former?.droppedDatagrams ?? 0 {
                 warnRarely(
                     "dropped \(member.id)",
                     "member \(member.id) is not heard, and datagrams on its link are dropped: compare clusterID, the public keys, the addresses, batchBytes, log and the service's types with its own"

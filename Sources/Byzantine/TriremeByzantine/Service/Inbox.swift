@@ -9,7 +9,7 @@ final class Inbox: Sendable {
 
     private struct State {
         var waiting: ArraySlice<Request> = []
-        var localQueries: [Request] = []
+        var local: [Request] = []
         var weight: Int = 0
         var batchBytes: Int = 0
         var isAsleep: Bool = false
@@ -44,8 +44,8 @@ final class Inbox: Sendable {
                     false
                 )
             }
-            if case .query(_, isLinearizable: false) = request.work {
-                state.localQueries.append(request)
+            if request.isLocal {
+                state.local.append(request)
             } else {
                 state.waiting.append(request)
             }
@@ -93,19 +93,19 @@ final class Inbox: Sendable {
         }
     }
 
-    func takeLocalQueries() -> [Request] {
+    func takeLocalRequests() -> [Request] {
         state.withLock { state in
-            Self.forget(state.localQueries[...], &state)
-            return exchange(&state.localQueries, with: [])
+            Self.forget(state.local[...], &state)
+            return exchange(&state.local, with: [])
         }
     }
 
     func remove(where isOver: (Request) -> Bool) -> [Request] {
         state.withLock { state in
-            let over = (state.waiting + state.localQueries).filter(isOver)
+            let over = (state.waiting + state.local).filter(isOver)
             guard !over.isEmpty else { return [] }
             state.waiting.removeAll(where: isOver)
-            state.localQueries.removeAll(where: isOver)
+            state.local.removeAll(where: isOver)
             Self.forget(over, &state)
             return Array(over)
         }

@@ -51,7 +51,7 @@ struct OwnBatches {
         let overdue = inbox.remove { $0.deadline <= now } + sealed.flatMap(\.requests).filter { $0.deadline <= now }
         for request in overdue {
             request.giveUp(
-                TriremeError(.unavailable, "no quorum has decided in time; the member's status says who is heard"))
+                TriremeError(.unavailable, "no quorum has decided in time; see the member's status"))
         }
     }
 

@@ -8,14 +8,14 @@ final class Request: Sendable {
         case commands([UInt8], count: Int)
         /// A linearizable one runs after the next own batch, which was sealed after it came.
         case query([UInt8], isLinearizable: Bool)
-        /// Asks all members for a snapshot after the next own batch.
-        case snapshot
+        /// For the newest stable snapshot. A new one is asked of all members in the next own batch.
+        case snapshot(isNew: Bool)
     }
     struct Outcome: Sendable {
         /// `nil` for a command that was executed and has no reply.
         var replies: [[UInt8]?] = []
         var position: OrderPosition
-        /// The newest stable one, for ``Work/snapshot``.
+        /// The newest stable one, for ``Work/snapshot(isNew:)``.
         var snapshot: Snapshot?
     }
     private enum State {
@@ -31,6 +31,14 @@ final class Request: Sendable {
 
     init(_ work: Work, deadline: UInt64) { (self.work, self.deadline) = (work, deadline) }
 
+    /// Whether the member answers it at once, without the others.
+    var isLocal: Bool {
+        switch work {
+        case .commands: false
+        case .query(_, let isLinearizable): !isLinearizable
+        case .snapshot(let isNew): !isNew
+        }
+    }
     /// What it takes in a batch.
     var batchBytes: Int { if case .commands(let payload, _) = work { payload.count } else { 0 } }
     /// What it takes in memory, roughly.

@@ -7,7 +7,8 @@ protocol ServiceRunner: AnyObject {
     var executedCommands: UInt64 { get }
     /// Microseconds until a timer needs a batch.
     var idleTime: UInt64 { get }
-    func snapshot() throws(TriremeError) -> [UInt8]
+    /// The state with which a new cluster begins: a backup's, or else the service's initial one.
+    func founding(from backup: Snapshot?, _ signer: Signer) throws(TriremeError) -> Snapshot
     /// Returns whether it has sealed anything.
     @discardableResult func seal(into core: ByzantineCore) -> Bool
     /// Returns whether the core needs another turn at once.
@@ -31,6 +32,8 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
     /// How many commands of that slot are executed. A batch without commands counts as one.
     private var index: UInt32 = 0
     private var promptAt: UInt64 = 0
+    /// Each start leaves a batch in the order. By that, a later start on an older copy of the directory knows what it is.
+    private var hasGreeted: Bool = false
     private(set) var executedCommands: UInt64 = 0
 
     init(_ service: Service, wires: ServiceWires<Service>, _ shared: MemberShare) {
@@ -44,7 +47,17 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
         return max(timerAt, wallClock) - wallClock
     }
 
-    func snapshot() throws(TriremeError) -> [UInt8] {
+    /// Slots and time go on from a backup, so positions still rise. Its state is written again, with this program's types.
+    func founding(from backup: Snapshot?, _ signer: Signer) throws(TriremeError) -> Snapshot {
+        if let backup {
+            (machine.schemaLink as? any SchemaFollower)?.terms.dropsRetired =
+                shared.setup.configuration.acceptsLossyRestore
+            try load(backup)
+        }
+        return Snapshot(founding: try snapshot(), slot: block.slot, time: block.time, version: block.version, signer)
+    }
+
+    private func snapshot() throws(TriremeError) -> [UInt8] {
         var writer = SnapshotWriter(version: Int(block.version))
         do { try machine.snapshot(to: &writer, sorts: true) } catch {
             throw TriremeError(
@@ -55,6 +68,10 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
 
     func seal(into core: ByzantineCore) -> Bool {
         own.expire(now: trm_monotonic_nanoseconds())
+        if core.maySeal, !exchange(&hasGreeted, with: true) {
+            core.seal([])
+            return true
+        }
         let hasSealed = own.seal(into: core)
         guard idleTime == 0 else { return hasSealed }
         promptAt = trm_realtime_nanoseconds() / 1_000 + Self.promptMicroseconds
@@ -83,7 +100,7 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
             own.pass(block.cut[shared.setup.settings.me].mark)
             if trm_monotonic_nanoseconds() > end ?? 0 { return true }
         }
-        if core.isStateSound { shared.inbox.takeLocalQueries().forEach(answer) }
+        if core.isStateSound { for request in shared.inbox.takeLocalRequests() { answer(request, core) } }
         return false
     }
 
@@ -97,7 +114,13 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
     }
 
     private func restore(_ snapshot: Snapshot) throws(TriremeError) {
-        let former = exchange(&block, with: snapshot.checkpoint.block).slot
+        let former = block.slot
+        try load(snapshot)
+        if !snapshot.checkpoint.isFounding { shared.events.noteRestore(at: block.slot, from: former) }
+    }
+
+    private func load(_ snapshot: Snapshot) throws(TriremeError) {
+        block = snapshot.checkpoint.block
         try check(version: block.version, of: block.slot, from: 1)
         do {
             try snapshot.state.withUnsafeBytes { bytes in
@@ -109,7 +132,6 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
                 .stateMachine, "the service cannot read the snapshot of slot \(block.slot): \(error)", cause: error)
         }
         index = .max
-        if !snapshot.checkpoint.isFounding { shared.events.noteRestore(at: block.slot, from: former) }
     }
 
     private func execute(_ held: HeldBlock, _ core: ByzantineCore) throws(TriremeError) {
@@ -194,14 +216,15 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
                     Request.Outcome(
                         replies: Array(rest.prefix(count)), position: OrderPosition(slot: block.slot, index: next)))
                 (rest, next) = (rest.dropFirst(count), next + UInt32(count))
-            case .query: answer(request)
-            case .snapshot: request.finish(Request.Outcome(position: position, snapshot: core.storedSnapshot))
+            case .query, .snapshot: answer(request, core)
             }
         }
     }
 
-    private func answer(_ request: Request) {
-        guard case .query(let bytes, _) = request.work else { preconditionFailure("only a query is answered") }
+    private func answer(_ request: Request, _ core: ByzantineCore) {
+        guard case .query(let bytes, _) = request.work else {
+            return request.finish(Request.Outcome(position: position, snapshot: core.storedSnapshot))
+        }
         let queries = CommandBatch([bytes], slot: block.slot, timestamp: block.time, version: Int(block.version))
         replies.removeAll()
         replies.beginBatch(count: 1, isWanted: true)

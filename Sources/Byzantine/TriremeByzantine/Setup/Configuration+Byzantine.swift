@@ -38,7 +38,7 @@ extension Configuration {
         (taken.segmentMebibytes, taken.segments, taken.batchBytes) = (segmentMebibytes, segments, batchBytes)
         (taken.allowMemoryFileSystem, taken.feeds.eventBytes) = (allowMemoryFileSystem, feeds.eventBytes)
         taken.timeouts.suspicionMinMilliseconds = timeouts.suspicionMinMilliseconds
-        taken.refuseAfterMilliseconds = refuseAfterMilliseconds
+        (taken.refuseAfterMilliseconds, taken.acceptsLossyRestore) = (refuseAfterMilliseconds, acceptsLossyRestore)
         // These say what it does anyway.
         (taken.dissemination, taken.encryption) = (dissemination, encryption == .require ? .require : nil)
         var name = Self.firstDifference(self, taken)

@@ -47,7 +47,7 @@ struct MemberSetup: Sendable {
             batchBytes: given.batchBytes - Self.batchOverheadBytes,
             snapshotIntervalBytes: try Self.snapshotInterval(given))
         var settings = MemberSettings(me: id)
-        (settings.versions, settings.salt) = (versions, .random(in: 0..<1_000_000))
+        (settings.versions, settings.salt) = (versions, .random(in: .min ... .max))
         settings.timeout = max(settings.timeout, UInt64(given.timeouts.suspicionMinMilliseconds) * 1_000)
         settings.timeoutMaximum = UInt64(given.timeouts.electionMaxMilliseconds) * 1_000
         self.settings = settings
@@ -131,7 +131,8 @@ struct MemberSetup: Sendable {
             : stored.types != terms.types ? "other types of the service" : "another batchBytes or size of the log"
         throw TriremeError(
             stored.types == terms.types ? .invalidConfiguration : .stateMachine,
-            "data directory \(directory.printable): its cluster was founded with \(changed), and that never changes: "
-                + "go back, or found a new cluster from a backup")
+            "data directory \(directory.printable): it was made with \(changed), which a cluster never changes: go back, or found a new "
+                + "cluster from a backup; if the other members have the present ones, empty it and start with joins: true"
+        )
     }
 }

@@ -18,6 +18,8 @@ struct Agreement {
     private(set) var state: VotingState
     /// The leader's newest proposal in this view.
     private var proposal: BlockID?
+    /// The next base is likely to be this, so what was fetched for it stays.
+    private var formerTip: BlockID?
     /// What has begun this view, for members that have missed it.
     private(set) var newView: NewView?
     /// The slot of the last proposal whose time this member has refused.
@@ -47,7 +49,7 @@ struct Agreement {
     mutating func beginGeneration(hasLostVotes: Bool, above used: UInt64 = 0, wallClock: UInt64) {
         state.generation = max(state.generation, used) &+ 1
         guard hasLostVotes || state.isRecovering else { return }
-        state.generation = max(state.generation, wallClock) &+ settings.salt
+        state.generation = max(state.generation, wallClock) &+ settings.salt % 1_000_000
         (state.isRecovering, state.tip, state.isTipPrepared, recovery) = (true, nil, false, Recovery())
     }
 
@@ -109,6 +111,7 @@ struct Agreement {
     }
 
     private mutating func enter(_ view: UInt64) {
+        formerTip = state.tip ?? formerTip
         (state.view, state.wish, state.tip, state.isTipPrepared) = (view, max(state.wish, view), nil, false)
         (proposal, newView) = (nil, nil)
     }
@@ -213,6 +216,8 @@ struct Agreement {
 
     /// The undecided blocks that this member's votes name. It keeps them, in memory and in the log.
     func votedBlocks(_ ground: inout Ground) -> [HeldBlock] {
-        [state.lock?.claim.block, state.tip].flatMap { goal in goal.flatMap { ground.path(to: $0)?.ready } ?? [] }
+        if let formerTip { _ = ground.path(to: formerTip) }
+        return [state.lock?.claim.block, state.tip].flatMap { goal in goal.flatMap { ground.path(to: $0)?.ready } ?? []
+        }
     }
 }

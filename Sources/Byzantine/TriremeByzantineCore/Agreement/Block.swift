@@ -39,6 +39,8 @@ package final class HeldBlock {
     private(set) var counts: [UInt64] = []
     /// For each lane, newest first.
     private(set) var gathered: [[Batch]] = []
+    /// Fetched batches that have overtaken a newer one, whose hash alone can confirm them.
+    private var early: [Batch] = []
     private var parentCut: [LanePosition] = []
     /// Some lane does not continue the parent's chain, so no honest member prepares this block.
     private(set) var isBroken: Bool = false
@@ -75,6 +77,18 @@ package final class HeldBlock {
             LaneMark(generation: later.mark.generation, sequence: later.mark.sequence - 1), hash: later.parent)
     }
 
+    /// Whether a batch with this mark is missing.
+    func lacks(_ mark: LaneMark, in lane: Int) -> Bool {
+        guard let newest = wanted(in: lane)?.mark, mark.generation == newest.generation, mark <= newest else {
+            return false
+        }
+        return newest.sequence - mark.sequence < counts[lane] - UInt64(gathered[lane].count)
+    }
+    func keep(early batch: Batch) {
+        early.removeAll { ($0.signed.member, $0.signed.mark) == (batch.signed.member, batch.signed.mark) }
+        early.append(batch)
+    }
+
     /// Returns whether it was wanted.
     @discardableResult func take(_ batch: Batch) -> Bool {
         let lane = batch.signed.member
@@ -91,7 +105,10 @@ package final class HeldBlock {
     /// Takes what `find` has of the missing batches.
     func gather(_ find: (_ lane: Int, LanePosition) -> Batch?) {
         for lane in counts.indices {
-            while let position = wanted(in: lane), let batch = find(lane, position), take(batch) {}
+            while let position = wanted(in: lane),
+                let batch = early.first(where: { $0.position == position }) ?? find(lane, position), take(batch)
+            {}
         }
+        early.removeAll { !lacks($0.signed.mark, in: $0.signed.member) }
     }
 }

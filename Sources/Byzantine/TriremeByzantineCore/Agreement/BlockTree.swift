@@ -15,7 +15,7 @@ struct BlockTree {
     /// Whom to ask for what is missing.
     struct Sources {
         var members: [Int] = []
-        /// What is still on its way needs no request.
+        /// A batch that is still on its way from its origin needs no request.
         var delay: UInt64 = 0
     }
     private struct Gap: Hashable {
@@ -44,15 +44,24 @@ struct BlockTree {
 
     func isInWindow(_ slot: UInt64) -> Bool { slot > root.id.slot && slot - root.id.slot <= ClusterTerms.slotWindow }
     func wants(_ id: BlockID) -> Bool { requests[Gap(block: id, lane: nil)] != nil }
-    func wants(_ mark: LaneMark, of lane: Int) -> Bool { blocks.values.contains { $0.wanted(in: lane)?.mark == mark } }
+    func wants(_ mark: LaneMark, of lane: Int) -> Bool { blocks.values.contains { $0.lacks(mark, in: lane) } }
 
     mutating func add(_ block: HeldBlock, wallClock: UInt64) {
         guard isInWindow(block.id.slot), blocks[block.id] == nil else { return }
         (blocks[block.id], block.arrivedAt) = (block, wallClock)
     }
     /// Gives a batch to the blocks that wait for it, and then the earlier ones that the lanes have.
-    func offer(_ batch: Batch, _ lanes: [Lane]) {
-        for block in blocks.values where block.take(batch) { block.gather { lanes[$0][$1.mark] } }
+    ///
+    /// A link lets small batches overtake large ones, so a block keeps early ones ◆. Only the donor may give those, or a liar could take their places.
+    func offer(_ batch: Batch, from member: Int, _ lanes: [Lane]) {
+        let lane = batch.signed.member
+        for block in blocks.values where block.lacks(batch.signed.mark, in: lane) {
+            if block.take(batch) {
+                block.gather { lanes[$0][$1.mark] }
+            } else if requests[Gap(block: block.id, lane: lane)]?.sent?.to == member {
+                block.keep(early: batch)
+            }
+        }
     }
 
     mutating func decide(_ block: HeldBlock) {
@@ -66,7 +75,7 @@ struct BlockTree {
     mutating func hold(_ id: BlockID, _ sources: Sources) -> HeldBlock? {
         visited.insert(id)
         if let block = blocks[id] { return block }
-        note(Gap(block: id, lane: nil), from: 0, sources)
+        note(Gap(block: id, lane: nil), from: 0, Sources(members: sources.members))
         return nil
     }
 
@@ -114,6 +123,7 @@ struct BlockTree {
     /// Ends a step: it sends the requests that are due, and drops what no goal needs.
     mutating func endStep(now: UInt64, retry: UInt64, send: (Message, _ to: Int) -> Void) {
         var open: [Gap: Request] = [:]
+        donors.forget(now: now, retry: retry)
         for (gap, from, sources) in gaps where gap.block.slot > root.id.slot {
             var request = requests.removeValue(forKey: gap) ?? Request(dueAt: now + sources.delay)
             if request.dueAt <= now, let (donor, since) = request.sent {

@@ -13,8 +13,8 @@ struct ViewTimer {
 
     init(_ settings: MemberSettings) { (self.settings, timeout) = (settings, settings.timeout) }
 
-    /// After so long, a member repeats what has had no effect.
-    var retry: UInt64 { timeout / 4 }
+    /// After so long, a member repeats what has had no effect. It grows more slowly than the timeout, so a longer view has room for more attempts.
+    var retry: UInt64 { UInt64((Double(timeout) * Double(settings.timeout)).squareRoot()) / 4 }
 
     mutating func advance(to time: UInt64) {
         now += min(time - (exchange(&hostTime, with: time) ?? time), 2 * settings.heartbeat)

@@ -31,7 +31,7 @@ package struct LanePosition: Equatable, Sendable {
 package struct SignedBatch: Sendable {
     package var member: Int
     package var mark: LaneMark
-    /// Of the batch before; zero for the first of a generation.
+    /// Of the batch before; random in the first of a generation.
     package var parent: Hash
     /// The origin wants a snapshot after this batch's slot, for a backup.
     package var asksForSnapshot: Bool

@@ -27,7 +27,7 @@ struct Lane {
         let mark = batch.position.mark
         guard hasRoom(for: mark) else { return }
         if mark.generation > tip.mark.generation {
-            (batches, tip) = ([:], LanePosition(LaneMark(generation: mark.generation)))
+            (batches, tip) = ([:], LanePosition(LaneMark(generation: mark.generation), hash: batch.signed.parent))
         }
         batches[mark.sequence] = batch
         link()
@@ -59,7 +59,7 @@ struct Lane {
         var (last, found) = (isLater ? LanePosition(LaneMark(generation: tip.mark.generation)) : parent, parent)
         for _ in 0..<room {
             let mark = LaneMark(generation: last.mark.generation, sequence: last.mark.sequence + 1)
-            guard let next = self[mark], next.signed.parent == last.hash else { break }
+            guard let next = self[mark], mark.sequence == 1 || next.signed.parent == last.hash else { break }
             (last, found) = (next.position, next.position)
         }
         return found

@@ -14,6 +14,9 @@ struct Checkpoints {
     private let me: Int
     /// Stable and on this member's disk, or else the founding state.
     private(set) var stored: Snapshot
+    /// The one before, if a member was fetching it. The history has the blocks after it too.
+    private var former: Snapshot?
+    private var isStoredWanted: Bool = false
     /// The last block that the service has executed.
     private(set) var executed: Block
     /// How often this member's state has differed from a quorum's.
@@ -39,6 +42,7 @@ struct Checkpoints {
 
     var ownClaim: SignedClaim? { own?.signed }
     var newestStable: StableCheckpoint { target ?? stored.stable }
+    var founding: Hash? { stored.checkpoint.isFounding ? stored.checkpoint.root : nil }
     var isFetching: Bool { fetch != nil }
     /// While this is false, the service's state must answer nothing.
     var isStateSound: Bool { !isDiverged && !needsRestore }
@@ -82,7 +86,7 @@ struct Checkpoints {
 
     /// Returns false if it is forged. A member that is on its way to a target keeps it, or it might chase newer ones for ever.
     mutating func note(_ stable: StableCheckpoint) -> Bool {
-        guard stable.slot > newestStable.slot, target == nil || isFetching else { return true }
+        guard stable.slot > newestStable.slot, target == nil || fetch?.isHopeless == true else { return true }
         guard stable.isValid(signer) else { return false }
         target = stable
         fetch = fetch?.restarted(for: stable.checkpoint)
@@ -97,11 +101,10 @@ struct Checkpoints {
         piece.bytes.count <= signer.terms.batchBytes && fetch?.take(piece, from: member, signer.keys) != false
     }
 
-    func pieces(of root: Hash, from first: Int) -> [SnapshotPiece] {
-        guard let snapshot = [stored, own?.snapshot].first(where: { $0?.checkpoint.root == root }) ?? nil else {
-            return []
-        }
-        return (0..<SnapshotFetch.piecesAtOnce).compactMap { snapshot.piece(first &+ $0) }
+    mutating func pieces(of root: Hash, from first: Int) -> [SnapshotPiece] {
+        isStoredWanted = isStoredWanted || root == stored.checkpoint.root
+        let snapshot = [stored, own?.snapshot, former].first { $0?.checkpoint.root == root } ?? nil
+        return (0..<SnapshotFetch.piecesAtOnce).compactMap { snapshot?.piece(first &+ $0) }
     }
 
     // MARK: Stability
@@ -147,6 +150,7 @@ struct Checkpoints {
 
     mutating func noteStored() {
         guard let snapshot = storing.take()?.snapshot else { preconditionFailure("no snapshot was being stored") }
+        former = exchange(&isStoredWanted, with: false) ? stored : nil
         needsRestore = own?.snapshot.checkpoint != snapshot.checkpoint
         (stored, own, target, isDiverged, isDue) = (snapshot, nil, nil, false, isDue && !needsRestore)
     }

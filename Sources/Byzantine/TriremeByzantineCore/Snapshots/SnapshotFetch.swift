@@ -1,8 +1,8 @@
 // Fetches a stable snapshot piece by piece, from whichever member answers.
 
 struct SnapshotFetch {
-    /// A member answers one request with so many pieces.
-    static let piecesAtOnce: Int = 8
+    /// A member answers one request with so many pieces. That is more than all lanes order in a round trip, so a fetch outruns them.
+    static let piecesAtOnce: Int = 32
 
     private let checkpoint: Checkpoint
     private var state: [UInt8] = []
@@ -12,6 +12,8 @@ struct SnapshotFetch {
     private var early: [Int: SnapshotPiece] = [:]
     private var askedUpTo: Int = 0
     private var asked: (donor: Int, at: UInt64)?
+    /// Requests in a row that have brought nothing.
+    private var failures: Int = 0
     private let others: [Int]
     private var donors: DonorRanking
 
@@ -23,6 +25,9 @@ struct SnapshotFetch {
 
     var finished: [UInt8]? { state.count >= checkpoint.byteCount ? state : nil }
 
+    /// Whether a newer snapshot is better: nothing is lost by it, or an honest member does not give this one any more.
+    var isHopeless: Bool { index == 0 || failures > others.count / 3 }
+
     /// Returns false for a false piece. The service reads only what a quorum has signed ◆.
     mutating func take(_ piece: SnapshotPiece, from member: Int, _ keys: any SigningKeys) -> Bool {
         guard member == asked?.donor, piece.root == checkpoint.root, piece.index >= index, piece.index < askedUpTo
@@ -33,11 +38,11 @@ struct SnapshotFetch {
         while let next = early.removeValue(forKey: index) {
             guard Snapshot.link(next.bytes[...], next: next.next, keys) == expected else {
                 donors.noteTimeout(of: member, after: 1_000_000)
-                asked = nil
+                (asked, failures) = (nil, failures + 1)
                 return false
             }
             state += next.bytes
-            (index, expected) = (index + 1, next.next)
+            (index, expected, failures) = (index + 1, next.next, 0)
         }
         return true
     }
@@ -46,12 +51,14 @@ struct SnapshotFetch {
     mutating func request(now: UInt64, retry: UInt64) -> (message: Message, to: Int)? {
         if let (donor, since) = asked {
             guard index >= askedUpTo || now >= since + retry else { return nil }
+            if index + Self.piecesAtOnce == askedUpTo { failures += 1 }
             if index < askedUpTo {
                 donors.noteTimeout(of: donor, after: retry)
             } else {
                 donors.noteAnswer(of: donor, after: now - since)
             }
         }
+        donors.forget(now: now, retry: retry)
         guard let donor = donors.best(of: others) else { return nil }
         (asked, askedUpTo, early) = ((donor, now), index + Self.piecesAtOnce, [:])
         return (.fetchPieces(root: checkpoint.root, first: index), donor)

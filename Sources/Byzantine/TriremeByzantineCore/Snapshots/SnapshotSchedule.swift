@@ -8,6 +8,9 @@ struct SnapshotSchedule {
 
     private var bytesLeft: Int
     private let requestsFrom: UInt64
+    /// The time stands still after clocks were ahead. Then so many slots take its place: more than a liar gets out of the tolerance.
+    private let leastSlotsAtOneTime: Int
+    private var last: (time: UInt64, slots: Int) = (0, 0)
 
     /// The first slot of a cluster gets a snapshot. From then on a member that has lost its disk needs no backup.
     init(after snapshot: Snapshot, _ terms: ClusterTerms) {
@@ -15,12 +18,14 @@ struct SnapshotSchedule {
         bytesLeft =
             snapshot.checkpoint.isFounding ? 0 : min(max(size, Self.leastIntervalBytes), terms.snapshotIntervalBytes)
         requestsFrom = time + Self.leastRequestMicroseconds + UInt64(size / 5)
+        leastSlotsAtOneTime = 64 + size / 50_000
     }
 
     /// Returns whether a snapshot follows this block.
     mutating func count(_ block: HeldBlock) -> Bool {
         bytesLeft -= block.weight
-        return bytesLeft <= 0
-            || block.block.time >= requestsFrom && block.gathered.joined().contains { $0.signed.asksForSnapshot }
+        last = (block.block.time, block.block.time == last.time ? last.slots + 1 : 0)
+        let takesRequests = last.time >= requestsFrom || last.slots >= leastSlotsAtOneTime
+        return bytesLeft <= 0 || takesRequests && block.gathered.joined().contains { $0.signed.asksForSnapshot }
     }
 }

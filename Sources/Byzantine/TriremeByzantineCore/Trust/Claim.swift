@@ -43,7 +43,7 @@ package struct SignedClaim: Equatable, Sendable {
     package init(_ claim: Claim, _ signature: Signature) { (self.claim, self.signature) = (claim, signature) }
 }
 
-/// The signatures of a quorum on one claim.
+/// Signatures on one claim, of which a quorum is valid.
 package struct Certificate: Equatable, Sendable {
     package var claim: Claim
     /// One place for each member.

@@ -1,6 +1,6 @@
 // Collects the members' signatures until a quorum has signed one claim.
 
-/// It keeps one claim for each member and place. It checks a signature only when a certificate needs it, which saves a third of the checks.
+/// It keeps one claim for each member and place. It checks a signature only when a certificate needs it, since those checks are most of a slot's cost.
 struct SignatureTally {
     private struct Entry {
         let signed: SignedClaim
@@ -30,6 +30,8 @@ struct SignatureTally {
         guard var row = entries[claim.place], row.count(where: { $0?.signed.claim == claim }) >= quorum else {
             return nil
         }
+        // The honest members alone are a quorum. So if all have sent one, enough signatures are valid.
+        if row.allSatisfy({ $0?.signed.claim == claim }) { return Certificate(claim, row.map { $0?.signed.signature }) }
         var checked = row.count { $0?.signed.claim == claim && $0?.isChecked == true }
         for member in row.indices where checked < quorum {
             guard let entry = row[member], entry.signed.claim == claim, !entry.isChecked else { continue }

@@ -24,9 +24,9 @@ package struct Signer {
             signatures.count(where: { $0 != nil }) >= terms.quorum
         else { return false }
         let message = message(certificate.claim)
-        return signatures.enumerated().allSatisfy { member, signature in
-            signature.map { keys.verify($0, of: message, by: member) } ?? true
-        }
+        return signatures.enumerated().count { member, signature in
+            signature.map { keys.verify($0, of: message, by: member) } == true
+        } >= terms.quorum
     }
 
     func isProven(_ lie: Lie) -> Bool {

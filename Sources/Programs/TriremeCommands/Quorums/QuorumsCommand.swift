@@ -95,6 +95,12 @@ struct QuorumsCommand: ParsableCommand {
     private func chosen() throws -> (Configuration.QuorumSystem, Quorums, announced: Int) {
         if let config {
             let configuration = try shard.configuration(in: ClusterFile.load(config), named: config)
+            guard configuration.members.allSatisfy({ $0.publicKey == nil }) else {
+                throw TriremeError(
+                    .invalidConfiguration,
+                    "\(config) has public keys, so there are no quorums to choose: three of four members decide, or five of seven"
+                )
+            }
             if configuration.founded == nil, let member = configuration.members.first(where: { $0.respPort == nil }) {
                 Terminal.complain(
                     "trireme quorums: \(config): members.\(member.id).respPort is missing; `trireme serve` will need it there"

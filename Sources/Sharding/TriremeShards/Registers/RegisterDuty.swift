@@ -131,7 +131,8 @@ struct RegisterDuty: Sendable {
             else { return }
             directory.records.registers?.beginGathering(at: me, above: RegisterNode.wallClock())
         }
-        return true
+        // This host's copy may only have been stale.
+        return isLost || base.store.directory?.records.registers?.epoch ?? 0 > heard
     }
 
     /// For an operator; `nil` where the cluster has never used registers. It tries a read, since the gossip cannot see lost votes.

@@ -1,0 +1,35 @@
+// Says why a member that hears the others still executes nothing. Pure.
+import TriremeByzantineCore
+
+struct StallWatch {
+    private static let limitNanoseconds: UInt64 = 2_000_000_000
+
+    private let faults: Int
+    private var executedSlot: UInt64 = 0
+    private var since: UInt64?
+
+    init(faults: Int) { self.faults = faults }
+
+    /// `nil` while the member gets on, or has nothing to do.
+    mutating func reason(_ report: CoreReport, now: UInt64) -> String? {
+        let isBehind = report.members.count { $0.decidedSlot > report.executed.slot } > faults
+        let hasWork = report.hasUndecidedBatches || isBehind || report.decidedSlot > report.executed.slot
+        if exchange(&executedSlot, with: report.executed.slot) != report.executed.slot || !hasWork { since = nil }
+        guard hasWork else { return nil }
+        since = since ?? now
+        guard now - (since ?? now) > max(Self.limitNanoseconds, 2_000 * report.timeout) else { return nil }
+        if report.members.count(where: \.hasOtherState) > faults {
+            return
+                "no quorum has this member's state, so no snapshot becomes stable: make the service deterministic, and start all members with that program"
+        }
+        if report.members.count(where: \.hasOtherFounding) > faults {
+            return "other members were founded with another state: give all the same backup, in empty directories"
+        }
+        if report.decidedSlot > report.executed.slot {
+            return "it waits for a snapshot to become stable and stored: check the members' disks"
+        }
+        return isBehind
+            ? "it is behind the others, and cannot catch up"
+            : "no quorum votes: check who is heard, and the members' clocks and disks"
+    }
+}
