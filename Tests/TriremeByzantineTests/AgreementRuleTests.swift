@@ -128,6 +128,7 @@ import TriremeByzantineSimulator
     func aBlockNeedsAKnownVersionAndATrueTime(offset: Int, version: UInt64, isPrepared: Bool) {
         var block = first
         (block.time, block.version) = (UInt64(Int(Scene.wallClock) + offset), version)
+        block.clock = block.time
         scene.propose(block, batch)
         #expect((scene.preparedSlot == 1) == isPrepared)
     }
@@ -135,7 +136,7 @@ import TriremeByzantineSimulator
     @Test func timeDoesNotFall() {
         scene.propose(first, batch)
         var second = scene.block(after: first)
-        second.time -= 1
+        (second.clock, second.time) = (second.clock - 1, second.time - 1)
         scene.propose(second)
         #expect(scene.preparedSlot == 1)
     }

@@ -158,13 +158,13 @@ import TriremeByzantineSimulator
         #expect(reply == 7 && position.slot > slot)
         #expect(try await next[3].query(1) == 7)
 
-        // Neither another state nor a signature of nobody passes.
-        let bytes = try Data(contentsOf: URL(filePath: path))
-        let state = try #require(MemberCoding.split(snapshot: Array(bytes))).state
-        for place in [bytes.count - 1, bytes.count - state.count - 40] {
-            var changed = bytes
-            changed[place] ^= 1
-            try changed.write(to: URL(filePath: path))
+        // Another state passes neither under the signed checkpoint nor under one of its own.
+        let bytes = Array(try Data(contentsOf: URL(filePath: path)))
+        let head = try #require(MemberCoding.split(snapshot: bytes)).head
+        let signer = Signer(ClusterKeys([], own: nil), head.terms)
+        let forged = Snapshot([1], after: head.stable.checkpoint.block, signatures: head.stable.signatures, signer)
+        for changed in [bytes + [1], MemberCoding.head(of: forged, head.terms) + forged.state] {
+            try Data(changed).write(to: URL(filePath: path))
             #expect(
                 await refusal { try ByzantineBackup(path: path, of: firms.configuration) }.contains(
                     "is not the state that its cluster has signed"))

@@ -173,18 +173,33 @@ import TriremeByzantineCore
         #expect(later.mark == earlier.mark && later.hash != earlier.hash)
     }
 
-    @Test func aSnapshotCanBeAskedForWhileTheTimeStandsStill() throws {
+    @Test(arguments: [(0, false), (-2_000_000, false), (1_100_000, true), (-86_400_000_000, true)])
+    func aRequestForASnapshotCountsAfterAPauseOrOnceTheClocksWereSetBack(offset: Int, counts: Bool) throws {
         let scene = Scene()
         let first = decide(1, after: scene.root, in: scene)
         let claim = try #require(scene.status.checkpoint).claim
         scene.tell(from: [0, 1]) { status, member in status.checkpoint = scene.signers[member].sign(claim) }
-        var (block, last) = (first, LanePosition(LaneMark(generation: 1)))
-        while scene.status.checkpoint == nil, block.slot < 100 {
-            let batch = Batch([], of: 1, after: last, asksForSnapshot: true, scene.signers[1])
-            (block, last) = (scene.block(after: block, batch), batch.position)
-            scene.report(block, batch, by: [0, 1])
+        let batch = Batch(
+            [], of: 1, after: LanePosition(LaneMark(generation: 1)), asksForSnapshot: true, scene.signers[1])
+        var block = scene.block(after: first, batch)
+        block.clock = UInt64(Int(block.clock) + offset)
+        scene.report(block, batch, by: [0, 1])
+        #expect((scene.status.checkpoint != nil) == counts)
+    }
+
+    @Test func aLiarThatDripsAnObsoleteSnapshotDoesNotHoldAMemberToIt() throws {
+        let scene = Scene()
+        let blocks = Array(sequence(first: scene.root) { scene.block(after: $0) }.prefix(3))
+        let old = Snapshot(Array(1...200), after: blocks[1], scene.signers[0])
+        scene.step(milliseconds: 160)
+        scene.receive(stable(old, by: [0, 1, 2], in: scene), from: 1)
+        scene.receive(.piece(try piece(0, of: old)), from: 1)
+        scene.receive(stable(Snapshot([], after: blocks[2], scene.signers[0]), by: [0, 1, 2], in: scene), from: 0)
+        for index in 1...6 {
+            scene.step(milliseconds: 110)
+            if scene.donor == 1 { scene.receive(.piece(try piece(min(index, 1), of: old)), from: 1) }
         }
-        #expect(block.slot == 66)
+        #expect(scene.stored.map(\.slot) == [2])
     }
 
     @Test func anOldCopyOfTheDirectoryStopsVoting() {

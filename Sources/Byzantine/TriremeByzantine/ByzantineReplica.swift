@@ -53,7 +53,7 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
         filter: (@Sendable (Signer) -> any MessageFilter)?
     ) async throws(TriremeError) {
         let (coder, sent) = (try ServiceCoder<Service>(), Sent(service: service))
-        let versions = try Self.versions(of: sent.service)
+        let (dataDirectory, versions) = (absolute(dataDirectory), try Self.versions(of: sent.service))
         try Self.check(format: format, joins: joins, backup, for: configuration.clusterID)
         let layout = (TransactionCoding.wire() as Wire<AllTypes>).typeLayout
         let types = (TransactionCoding.wire() as Wire<[TypeLayout.Node]>).encode(layout.nodes)
@@ -235,7 +235,7 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
     {
         try ByzantineBackup.refuseExisting(path)
         let end = ContinuousClock.now + timeout
-        var outcome = try await run(.snapshot(isNew: !allowStale), timeout: nil)
+        var outcome = try await run(.snapshot(isNew: !allowStale), timeout: timeout)
         let first = allowStale ? 0 : outcome.position.slot
         while true {
             if let snapshot = outcome.snapshot, snapshot.slot >= first, !snapshot.checkpoint.isFounding {
@@ -246,7 +246,7 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
                 return snapshot.slot
             }
             // Members ignore a request that comes soon after a snapshot.
-            try? await Task.sleep(for: .milliseconds(10))
+            try? await Task.sleep(for: .milliseconds(50))
             guard .now < end, !allowStale else {
                 throw TriremeError(
                     .unavailable, "no quorum has signed a snapshot, so no backup was written: see the member's status")

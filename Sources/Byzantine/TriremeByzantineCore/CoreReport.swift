@@ -22,6 +22,8 @@ package struct CoreReport: Sendable {
     package let decidedSlot: UInt64
     package let executed: Block
     package let stableSlot: UInt64
+    /// Of the core's clock, which stands still while the member's thread does.
+    package let now: UInt64
     package let timeout: UInt64
     package let untimelySlot: UInt64
     package let divergences: UInt64
@@ -41,7 +43,7 @@ package struct CoreReport: Sendable {
         )
         (isFetchingSnapshot, isStateSound) = (checkpoints.isFetching, checkpoints.isStateSound)
         (executed, stableSlot) = (checkpoints.executed, checkpoints.stored.slot)
-        (timeout, untimelySlot) = (timer.timeout, agreement.untimelySlot)
+        (now, timeout, untimelySlot) = (timer.now, timer.timeout, agreement.untimelySlot)
         (divergences, fetchedSnapshots) = (checkpoints.divergences, checkpoints.fetchedSnapshots)
         members = (0..<terms.members).map { member in
             Member(

@@ -94,7 +94,8 @@ package final class Liar: MessageFilter {
             return .batch(fork)
         case .propose(let view, var block) where isVictim(member):
             let original = block.id(signer.keys).hash
-            (block.parent, block.time) = (variants[block.parent] ?? block.parent, block.time + 1)
+            (block.parent, block.clock) = (variants[block.parent] ?? block.parent, block.clock + 1)
+            block.time = max(block.time, block.clock)
             variants[original] = block.id(signer.keys).hash
             return .propose(view: view, block)
         case .status(var status):
@@ -149,7 +150,7 @@ package final class Liar: MessageFilter {
         guard case .propose(let view, var block) = message else { return send(message, member) }
         var forged: Batch?
         if isCareful {
-            block.time += 30_000_000
+            (block.clock, block.time) = (block.clock + 30_000_000, block.clock + 30_000_000)
         } else if let victim = block.cut.indices.first(where: { $0 != me && block.cut[$0].mark.generation > 0 }) {
             forged = Batch(SimulatedService.payload(Self.forgedNumber), of: victim, after: block.cut[victim], signer)
             block.cut[victim] = forged?.position ?? block.cut[victim]

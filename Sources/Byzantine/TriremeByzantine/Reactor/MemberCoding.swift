@@ -9,8 +9,8 @@ package enum MemberCoding {
 
     /// What stands before the service's state, in a data directory and in a backup.
     package struct Head {
-        let terms: ClusterTerms
-        let stable: StableCheckpoint
+        package let terms: ClusterTerms
+        package let stable: StableCheckpoint
     }
 
     /// The state follows these bytes.

@@ -2,7 +2,7 @@
 import TriremeByzantineCore
 
 struct StallWatch {
-    private static let limitNanoseconds: UInt64 = 2_000_000_000
+    private static let limitMicroseconds: UInt64 = 2_000_000
 
     private let faults: Int
     private var executedSlot: UInt64 = 0
@@ -11,13 +11,14 @@ struct StallWatch {
     init(faults: Int) { self.faults = faults }
 
     /// `nil` while the member gets on, or has nothing to do.
-    mutating func reason(_ report: CoreReport, now: UInt64) -> String? {
+    mutating func reason(_ report: CoreReport) -> String? {
         let isBehind = report.members.count { $0.decidedSlot > report.executed.slot } > faults
         let hasWork = report.hasUndecidedBatches || isBehind || report.decidedSlot > report.executed.slot
         if exchange(&executedSlot, with: report.executed.slot) != report.executed.slot || !hasWork { since = nil }
         guard hasWork else { return nil }
-        since = since ?? now
-        guard now - (since ?? now) > max(Self.limitNanoseconds, 2_000 * report.timeout) else { return nil }
+        since = since ?? report.now
+        guard report.now - (since ?? 0) > max(Self.limitMicroseconds, 2 * report.timeout) else { return nil }
+        if report.isFetchingSnapshot { return "it fetches a snapshot" }
         if report.members.count(where: \.hasOtherState) > faults {
             return
                 "no quorum has this member's state, so no snapshot becomes stable: make the service deterministic, and start all members with that program"

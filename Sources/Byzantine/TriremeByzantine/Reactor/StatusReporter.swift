@@ -31,7 +31,7 @@ struct StatusReporter {
         var status = ByzantineStatus(report, id: last.id, quorum: shared.setup.terms.quorum)
         status.executedCommands = runner.executedCommands
         for link in links { status.members[link.peer].droppedDatagrams = link.droppedDatagrams }
-        status.stall = stalls.reason(report, now: now)
+        status.stall = stalls.reason(report)
         status.isReady = status.isReady && status.stall == nil
         shared.publish(status, now: now)
         logChanges(to: status)

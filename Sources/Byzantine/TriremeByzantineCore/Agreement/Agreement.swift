@@ -154,7 +154,8 @@ struct Agreement {
         guard cut != parent.cut else { return nil }
         let offered = min(max(ground.peers.commonVersion, settings.versions.lowerBound), settings.versions.upperBound)
         let block = Block(
-            slot: last.slot + 1, parent: last.hash, cut: cut, time: max(parent.time, ground.wallClock),
+            slot: last.slot + 1, parent: last.hash, cut: cut, clock: ground.wallClock,
+            time: max(parent.time, ground.wallClock),
             version: max(parent.version, offered))
         let held = HeldBlock(block, id: block.id(signer.keys))
         ground.add(held)
@@ -179,13 +180,13 @@ struct Agreement {
         if last.id.slot > tip.slot || last.id == tip { (state.tip, state.isTipPrepared) = (last.id, true) }
     }
 
-    /// The member has the block's version, and the block's time does not fall and was near this member's clock when it came ◆.
+    /// The member has the block's version, and the block's time does not fall, and its clock was near this member's when it came ◆.
     private mutating func isAcceptable(_ held: HeldBlock, after parent: Block, _ wallClock: UInt64) -> Bool {
         let (block, tolerance, arrivedAt) = (held.block, ClusterTerms.clockTolerance, min(held.arrivedAt, wallClock))
         guard block.version >= parent.version, settings.versions.contains(block.version) else { return false }
-        let allowed = max(parent.time, arrivedAt - min(arrivedAt, tolerance))...max(parent.time, wallClock + tolerance)
-        if !allowed.contains(block.time) { untimelySlot = block.slot }
-        return allowed.contains(block.time)
+        let isTimely = (arrivedAt - min(arrivedAt, tolerance)...wallClock + tolerance).contains(block.clock)
+        if !isTimely { untimelySlot = block.slot }
+        return isTimely && block.time == max(parent.time, block.clock)
     }
 
     /// Keeps the highest certificate of this view.

@@ -12,17 +12,20 @@ package struct Block: Equatable, Sendable {
     package var parent: Hash
     /// For each lane, the last batch that is executed with this slot or before it.
     package var cut: [LanePosition]
-    /// In microseconds since 1970.
+    /// The leader's clock, in microseconds since 1970.
+    package var clock: UInt64
+    /// The agreed time: that clock, or the parent's time where that is later.
     package var time: UInt64
     /// Of the service.
     package var version: UInt64
 
-    package init(slot: UInt64, parent: Hash, cut: [LanePosition], time: UInt64, version: UInt64) {
-        (self.slot, self.parent, self.cut, self.time, self.version) = (slot, parent, cut, time, version)
+    package init(slot: UInt64, parent: Hash, cut: [LanePosition], clock: UInt64? = nil, time: UInt64, version: UInt64) {
+        (self.slot, self.parent, self.cut, self.version) = (slot, parent, cut, version)
+        (self.clock, self.time) = (clock ?? time, time)
     }
 
     package func id(_ keys: any SigningKeys) -> BlockID {
-        var words = [slot, time, version] + parent.words
+        var words = [slot, clock, time, version] + parent.words
         for position in cut { words += [position.mark.generation, position.mark.sequence] + position.hash.words }
         return BlockID(slot: slot, hash: keys.hash(.block, words))
     }

@@ -29,7 +29,8 @@ struct Checkpoints {
     private var own: (snapshot: Snapshot, signed: SignedClaim)?
     /// The newest signed checkpoint of each member.
     private var signatures: [SignedClaim?]
-    /// Stable, and newer than ``stored``.
+    /// The highest that this member knows, and the one that it is on its way to. That is newer than ``stored``.
+    private(set) var newestStable: StableCheckpoint
     private var target: StableCheckpoint?
     private var fetch: SnapshotFetch?
     private var storing: (snapshot: Snapshot, isTaken: Bool)?
@@ -37,11 +38,11 @@ struct Checkpoints {
     init(_ stored: Snapshot, me: Int, _ signer: Signer) {
         (self.signer, self.me, self.stored, executed) = (signer, me, stored, stored.checkpoint.block)
         schedule = SnapshotSchedule(after: stored, signer.terms)
-        signatures = Array(repeating: nil, count: signer.terms.members)
+        (signatures, newestStable) = (Array(repeating: nil, count: signer.terms.members), stored.stable)
     }
 
     var ownClaim: SignedClaim? { own?.signed }
-    var newestStable: StableCheckpoint { target ?? stored.stable }
+
     var founding: Hash? { stored.checkpoint.isFounding ? stored.checkpoint.root : nil }
     var isFetching: Bool { fetch != nil }
     /// While this is false, the service's state must answer nothing.
@@ -51,10 +52,7 @@ struct Checkpoints {
 
     /// - Parameter durableSlot: a member signs a snapshot only where it could make it again after a crash ◆. Else only a liar might have it.
     mutating func nextStep(_ history: History, durableSlot: UInt64) -> ExecutionStep? {
-        if exchange(&needsRestore, with: false) {
-            (executed, schedule) = (stored.checkpoint.block, SnapshotSchedule(after: stored, signer.terms))
-            return .restore(stored)
-        }
+        if exchange(&needsRestore, with: false) { return .restore(stored) }
         guard !isDiverged else { return nil }
         if isDue { return own == nil && durableSlot >= executed.slot ? .takeSnapshot(after: executed) : nil }
         guard let block = history[executed.slot + 1] else { return nil }
@@ -84,16 +82,19 @@ struct Checkpoints {
         return true
     }
 
-    /// Returns false if it is forged. A member that is on its way to a target keeps it, or it might chase newer ones for ever.
+    /// Returns false if it is forged.
     mutating func note(_ stable: StableCheckpoint) -> Bool {
-        guard stable.slot > newestStable.slot, target == nil || fetch?.isHopeless == true else { return true }
+        guard stable.slot > newestStable.slot else { return true }
         guard stable.isValid(signer) else { return false }
-        target = stable
-        fetch = fetch?.restarted(for: stable.checkpoint)
-        guard own?.snapshot.slot != stable.slot else { return true }
+        newestStable = stable
+        return true
+    }
+
+    private mutating func aim(at stable: StableCheckpoint) {
+        (target, fetch) = (stable, fetch?.restarted(for: stable.checkpoint))
+        guard own?.snapshot.slot != stable.slot else { return }
         (own, isDue) = (nil, stable.slot == executed.slot)
         if stable.slot < executed.slot { noteDivergence() }
-        return true
     }
 
     /// Returns false if it is false.
@@ -111,15 +112,20 @@ struct Checkpoints {
 
     /// - Parameter isStalled: no decision has come for a timeout, so the others may not have the missing blocks any more.
     mutating func review(decidedSlot: UInt64, isStalled: Bool) {
-        if target == nil, let own {
+        if let own, own.snapshot.slot > newestStable.slot {
             signatures[me] = own.signed
             let alike = signatures.map { $0?.claim == own.signed.claim ? $0?.signature : nil }
             // Only a quorum makes a snapshot stable, and only then does the log let go ◆.
             if alike.count(where: { $0 != nil }) >= signer.terms.quorum {
-                target = StableCheckpoint(own.snapshot.checkpoint, alike)
+                newestStable = StableCheckpoint(own.snapshot.checkpoint, alike)
             }
         }
-        guard let target, storing == nil else { return }
+        guard storing == nil else { return }
+        // A member that gets on keeps its target, or it might chase newer ones for ever.
+        if newestStable.slot > target?.slot ?? stored.slot, target == nil || fetch?.isHopeless ?? isStalled {
+            aim(at: newestStable)
+        }
+        guard let target else { return }
         if let snapshot = own?.snapshot {
             guard snapshot.checkpoint != target.checkpoint else { return store(snapshot.signed(target.signatures)) }
             own = nil
@@ -151,7 +157,10 @@ struct Checkpoints {
     mutating func noteStored() {
         guard let snapshot = storing.take()?.snapshot else { preconditionFailure("no snapshot was being stored") }
         former = exchange(&isStoredWanted, with: false) ? stored : nil
-        needsRestore = own?.snapshot.checkpoint != snapshot.checkpoint
-        (stored, own, target, isDiverged, isDue) = (snapshot, nil, nil, false, isDue && !needsRestore)
+        if own?.snapshot.checkpoint != snapshot.checkpoint {
+            (needsRestore, isDue, executed) = (true, false, snapshot.checkpoint.block)
+            schedule = SnapshotSchedule(after: snapshot, signer.terms)
+        }
+        (stored, own, target, isDiverged) = (snapshot, nil, nil, false)
     }
 }

@@ -12,8 +12,10 @@ struct SnapshotFetch {
     private var early: [Int: SnapshotPiece] = [:]
     private var askedUpTo: Int = 0
     private var asked: (donor: Int, at: UInt64)?
-    /// Requests in a row that have brought nothing.
-    private var failures: Int = 0
+    /// When the donor last gave two pieces, and the index then. A slow link needs longer than a timeout for all of them.
+    private var progress: (index: Int, at: UInt64) = (0, 0)
+    /// The donors whose last request has brought nothing.
+    private var failed: Set<Int> = []
     private let others: [Int]
     private var donors: DonorRanking
 
@@ -26,23 +28,28 @@ struct SnapshotFetch {
     var finished: [UInt8]? { state.count >= checkpoint.byteCount ? state : nil }
 
     /// Whether a newer snapshot is better: nothing is lost by it, or an honest member does not give this one any more.
-    var isHopeless: Bool { index == 0 || failures > others.count / 3 }
+    var isHopeless: Bool { index == 0 || failed.count > others.count / 3 }
 
     /// Returns false for a false piece. The service reads only what a quorum has signed ◆.
     mutating func take(_ piece: SnapshotPiece, from member: Int, _ keys: any SigningKeys) -> Bool {
-        guard member == asked?.donor, piece.root == checkpoint.root, piece.index >= index, piece.index < askedUpTo
+        guard member == asked?.donor || piece.index == index, piece.root == checkpoint.root, piece.index >= index,
+            piece.index < askedUpTo
         else {
             return true
         }
         early[piece.index] = piece
         while let next = early.removeValue(forKey: index) {
             guard Snapshot.link(next.bytes[...], next: next.next, keys) == expected else {
-                donors.noteTimeout(of: member, after: 1_000_000)
-                (asked, failures) = (nil, failures + 1)
-                return false
+                // An early piece is the donor's, and this one may be a former donor's.
+                let giver = next.index == piece.index ? member : asked?.donor ?? member
+                donors.noteTimeout(of: giver, after: 1_000_000)
+                failed.insert(giver)
+                if giver == asked?.donor { asked = nil }
+                return giver != member
             }
             state += next.bytes
-            (index, expected, failures) = (index + 1, next.next, 0)
+            (index, expected) = (index + 1, next.next)
+            failed.remove(member)
         }
         return true
     }
@@ -50,8 +57,9 @@ struct SnapshotFetch {
     /// What a late donor has given stays.
     mutating func request(now: UInt64, retry: UInt64) -> (message: Message, to: Int)? {
         if let (donor, since) = asked {
-            guard index >= askedUpTo || now >= since + retry else { return nil }
-            if index + Self.piecesAtOnce == askedUpTo { failures += 1 }
+            if index >= progress.index + 2 { progress = (index, now) }
+            guard index >= askedUpTo || now >= progress.at + retry else { return nil }
+            if index + Self.piecesAtOnce == askedUpTo { failed.insert(donor) }
             if index < askedUpTo {
                 donors.noteTimeout(of: donor, after: retry)
             } else {
@@ -61,6 +69,7 @@ struct SnapshotFetch {
         donors.forget(now: now, retry: retry)
         guard let donor = donors.best(of: others) else { return nil }
         (asked, askedUpTo, early) = ((donor, now), index + Self.piecesAtOnce, [:])
+        progress = (index, now)
         return (.fetchPieces(root: checkpoint.root, first: index), donor)
     }
 

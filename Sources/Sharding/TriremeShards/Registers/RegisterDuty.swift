@@ -129,7 +129,7 @@ struct RegisterDuty: Sendable {
                 isLost || heard > newest.epoch,
                 !newest.isGathering || newest.next != [me]
             else { return }
-            directory.records.registers?.beginGathering(at: me, above: RegisterNode.wallClock())
+            directory.records.registers?.beginGathering(at: me, above: max(heard, RegisterNode.wallClock()))
         }
         // This host's copy may only have been stale.
         return isLost || base.store.directory?.records.registers?.epoch ?? 0 > heard
