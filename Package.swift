@@ -220,7 +220,7 @@ let tools = layer(
         "TriremeCore",
         "TriremeExplorer",
         "TriremeRuntime", "TriremeSimulator", "TriremeTerminal", "TriremeTesting", arguments),
-    module("TriremeExplorer", "TriremeCore"),
+    module("TriremeExplorer", "TriremeCore", "TriremeRuntime", "TriremeSimulator"),
     module(
         "TriremeHotPaths", "CTrireme", "Trireme", "TriremeBench", "TriremeCore", "TriremeExecution", "TriremeRuntime",
         "TriremeStorage", "TriremeTransport"),
@@ -235,7 +235,8 @@ let examples = layer(
 let benchmarks = layer(
     "Benchmarks", executable("site-load", "TriremeShards", path: "network/SiteLoad"),
     executable(
-        "byzantine-load", "TriremeByzantine", "TriremeByzantineSimulator", "TriremeEncryption", logging,
+        "byzantine-load", "TriremeByzantine", "TriremeByzantineCore", "TriremeByzantineSimulator", "TriremeEncryption",
+        logging,
         path: "byzantine/ByzantineLoad"))
 
 let tests = layer(

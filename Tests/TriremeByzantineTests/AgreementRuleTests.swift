@@ -73,6 +73,17 @@ import TriremeByzantineSimulator
         #expect(scene.preparedSlot == 1)
     }
 
+    @Test func aLiarsJunkDoesNotKeepOutAChainThatAnotherMemberPassesOn() {
+        let chain = Array(sequence(first: batch) { scene.batch(of: 1, after: $0.position) }.prefix(16))
+        scene.receive(.batch(batch.signed), from: 1)
+        for link in chain.dropLast() {
+            scene.receive(.batch(scene.batch(of: 1, after: LanePosition(link.position.mark)).signed), from: 1)
+        }
+        for link in chain.reversed() { scene.receive(.batch(link.signed), from: 2) }
+        scene.step(milliseconds: 20)
+        #expect(scene.status.held[1].sequence == 16)
+    }
+
     @Test func aLiarCannotFillTheMemory() {
         var last = LanePosition(LaneMark(generation: 1))
         for number in UInt64(1)...32 {
@@ -131,6 +142,34 @@ import TriremeByzantineSimulator
         block.clock = block.time
         scene.propose(block, batch)
         #expect((scene.preparedSlot == 1) == isPrepared)
+    }
+
+    @Test func aLeaderCannotOutrunAMemberThatLearnsFromReports() {
+        for block in sequence(first: scene.root, next: { scene.block(after: $0) }).dropFirst().prefix(32) {
+            scene.propose(block)
+        }
+        #expect(scene.preparedSlot == 4)
+    }
+
+    /// The leader holds the batch back: until a false clock has come true, or to save requests for snapshots up.
+    @Test(arguments: [(6_000_000, false), (0, true)] as [(UInt64, Bool)])
+    func aLeaderGainsNothingByHoldingABatchBack(ahead: UInt64, asksForSnapshot: Bool) {
+        let late = Batch(
+            [], of: 0, after: LanePosition(LaneMark(generation: 1)), asksForSnapshot: asksForSnapshot, scene.signers[0])
+        var block = scene.block(after: scene.root, late)
+        (block.clock, block.time) = (block.clock + ahead, block.time + ahead)
+        scene.propose(block)
+        scene.step(milliseconds: 6_000)
+        scene.receive(.batch(late.signed), from: 0)
+        #expect(scene.preparedSlot == 0)
+    }
+
+    @Test(arguments: [100_000, 2_900_000] as [UInt64]) func aProposalThatComesDuringAPauseIsTimely(sentAfter: UInt64) {
+        var block = first
+        (block.clock, block.time) = (block.clock + sentAfter, block.time + sentAfter)
+        scene.pause(milliseconds: 3_000)
+        scene.propose(block, batch)
+        #expect(scene.preparedSlot == 1)
     }
 
     @Test func timeDoesNotFall() {
@@ -223,6 +262,9 @@ import TriremeByzantineSimulator
         scene.propose(first, batch)
         scene.restart()
         scene.step(milliseconds: 200)
+        #expect(scene.status.wish == 0, "no leader can decide before a quorum has started")
+        scene.tell(from: [1, 2])
+        scene.step(milliseconds: 200)
         #expect(scene.status.wish == 1)
     }
 
@@ -233,16 +275,16 @@ import TriremeByzantineSimulator
         #expect(scene.preparedSlot == 1)
     }
 
-    @Test func manyRequestsInOneTurnGetOneShare() {
+    @Test func manyRequestsAtOnceGetOneShare() {
         scene.propose(first, batch)
-        for _ in 0..<100 { scene.core.receive(.fetchBatches(scene.id(first), lane: 1, from: 1), from: 2) }
-        scene.step()
+        for _ in 0..<100 { scene.receive(.fetchBatches(scene.id(first), lane: 1, from: 1), from: 2) }
         #expect((1...33).contains(scene.sentBatches.count))
     }
 
     // MARK: Views
 
     @Test func aMemberPassesAWaitingBatchOnAndThenComplains() {
+        scene.tell(from: [0, 1])
         scene.receive(.batch(batch.signed), from: 1)
         scene.step(milliseconds: 50)
         scene.tell(from: [2])
@@ -288,6 +330,24 @@ import TriremeByzantineSimulator
         }
         scene.receive(.newView(NewView(view: 2, changes: changes, certificate: base)), from: 2)
         #expect(scene.core.report.view == (flaw == .none ? 2 : 0))
+    }
+
+    @Test func aLeaderPreparesABaseThatItHasDecidedBeforeItProposes() {
+        let scene = Scene(me: 1)
+        let own = scene.batch(of: 2)
+        let base = scene.block(after: scene.root, own)
+        scene.report(base, own, by: [0, 2])
+        scene.receive(.batch(scene.batch(of: 3).signed), from: 3)
+        scene.tell(from: [0, 2]) { status, _ in status.wish = 1 }
+        for member in [2, 3] {
+            let lock = scene.certificate(base)
+            scene.receive(
+                .viewChange(view: 1, scene.viewChange(of: member, view: 1, lock: lock).signature, lock: lock),
+                from: member)
+        }
+        #expect(scene.preparedSlot == 1)
+        scene.prepare(base, by: [2, 3], view: 1)
+        #expect(scene.preparedSlot == 2)
     }
 
     @Test func aLeaderDoesNotBeginOnALockWhoseBlockNobodyGives() {

@@ -130,14 +130,32 @@ import TriremeByzantineSimulator
         try await eventually { firms.hasLogged("runs on an old copy") }
     }
 
+    @Test func aTimeoutEndsACallWhileTheServiceHangs() async throws {
+        struct Hanging: ReplicatedService {
+            static let gate = DispatchSemaphore(value: 0)
+            var count = 0
+            mutating func execute(_ command: Int, in context: inout Context) -> Int {
+                _ = Self.gate.wait(timeout: .now() + 30)
+                return count
+            }
+        }
+        var (firms, members) = (try Firms(), [ByzantineReplica<Hanging>]())
+        for id in 0..<4 { members.append(try await firms.start(id, Hanging(), format: true)) }
+        #expect(await refusal { try await members[0].submit(1, timeout: .milliseconds(500)) }.contains("in time"))
+        for _ in members { Hanging.gate.signal() }
+        withExtendedLifetime(firms) { for member in members { member.stop() } }
+    }
+
     @Test func aBackupFoundsAClusterOfOtherMembers() async throws {
         let (firms, successors) = (try Firms(), try Firms())
         let (members, path) = (try await firms.found(), firms.folder + "/backup")
         for _ in 0..<3 { try await members[1].submit(.book(2)) }
-        let slot = try await members[2].backup(to: path)
+        async let rival = try? members[2].backup(to: path)
+        let written = await [try? members[2].backup(to: path), rival].compactMap(\.self)
+        let slot = try #require(written.count == 1 ? written[0] : nil)
         #expect(await refusal { try await members[2].backup(to: path) }.contains("name a new file"))
         for member in members[..<2] { member.stop() }
-        #expect(try await members[2].backup(to: path + "2", allowStale: true) == slot)
+        #expect(try await members[2].backup(to: path + "2", allowStale: true) >= slot)
         for member in members { member.stop() }
         #expect(
             await refusal { try ByzantineBackup(path: path, of: successors.configuration) }.contains(

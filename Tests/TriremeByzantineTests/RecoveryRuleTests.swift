@@ -78,12 +78,69 @@ import TriremeByzantineCore
         scene.receive(.piece(try piece(1, of: old)), from: 0)
         #expect(scene.stored.map(\.slot) == [1])
 
-        scene.receive(.fetchPieces(root: old.checkpoint.root, first: 1), from: 1)
+        scene.tell(from: [1]) { status, _ in status.wantedSnapshot = 1 }
         scene.step(milliseconds: 160)
         scene.receive(stable(new, by: [0, 1, 2], in: scene), from: 0)
         scene.receive(.fetchPieces(root: old.checkpoint.root, first: 1), from: 1)
         #expect(
-            scene.stored.map(\.slot) == [1, 2] && scene.sent.count { if case .piece = $0 { true } else { false } } == 2)
+            scene.stored.map(\.slot) == [1, 2] && scene.sent.count { if case .piece = $0 { true } else { false } } == 1)
+    }
+
+    /// A member that has asked member 0 for a snapshot of 100 pieces, and has got the first.
+    private func fetching() throws -> (scene: Scene, wanted: Snapshot, newer: Message) {
+        let scene = Scene()
+        let first = scene.block(after: scene.root)
+        let wanted = Snapshot(Array(repeating: 1, count: 800), after: first, scene.signers[0])
+        scene.step(milliseconds: 160)
+        scene.receive(stable(wanted, by: [0, 1, 2], in: scene), from: 1)
+        scene.receive(.piece(try piece(0, of: wanted)), from: 0)
+        return (
+            scene, wanted,
+            stable(Snapshot([], after: scene.block(after: first), scene.signers[0]), by: [0, 1, 2], in: scene)
+        )
+    }
+
+    @Test func aLiarThatDripsAnObsoleteSnapshotDoesNotHoldAMemberToIt() throws {
+        let (scene, wanted, newer) = try fetching()
+        scene.receive(newer, from: 1)
+        scene.tell(from: [1, 2]) { status, _ in status.stableSlot = 2 }
+        for index in 1...20 {
+            scene.step(milliseconds: 50)
+            scene.receive(.piece(try piece(index, of: wanted)), from: 0)
+        }
+        #expect(scene.stored.map(\.slot) == [2])
+    }
+
+    @Test func neitherAPauseOfAllDonorsNorOneLiarEndsAFetch() throws {
+        let (scene, wanted, newer) = try fetching()
+        scene.step(milliseconds: 1_000)
+        scene.receive(newer, from: 1)
+        scene.tell(from: [0]) { status, _ in status.stableSlot = 2 }
+        for index in 1..<100 { scene.receive(.piece(try piece(index, of: wanted)), from: 1) }
+        #expect(scene.stored.first?.slot == 1)
+    }
+
+    @Test func aSlowDonorGetsMoreTimeOnlyOnceAnHonestOneWasSlowToo() throws {
+        let (scene, wanted, _) = try fetching()
+        var donors: [Int] = []
+        for index in stride(from: 1, to: 20, by: 2) {
+            let donor = try #require(scene.donor)
+            for next in index...index + 1 { scene.receive(.piece(try piece(next, of: wanted)), from: donor) }
+            donors.append(donor)
+            scene.step(milliseconds: 1)
+        }
+        #expect(donors == [0, 0, 0, 1, 1, 1, 2, 2, 2, 2])
+    }
+
+    @Test func aLiarsFalsePieceIsNotBlamedOnAnotherDonor() throws {
+        let (scene, wanted, _) = try fetching()
+        for index in [2, 1] {
+            var changed = try piece(index, of: wanted)
+            changed.bytes[0] = 99
+            scene.core.receive(.piece(changed), from: 0)
+        }
+        scene.receive(.piece(try piece(1, of: wanted)), from: 1)
+        #expect(scene.core.report.members.map(\.invalidMessages) == [1, 0, 0, 0])
     }
 
     @Test func aFalseSnapshotNeverReachesTheService() throws {
@@ -185,21 +242,6 @@ import TriremeByzantineCore
         block.clock = UInt64(Int(block.clock) + offset)
         scene.report(block, batch, by: [0, 1])
         #expect((scene.status.checkpoint != nil) == counts)
-    }
-
-    @Test func aLiarThatDripsAnObsoleteSnapshotDoesNotHoldAMemberToIt() throws {
-        let scene = Scene()
-        let blocks = Array(sequence(first: scene.root) { scene.block(after: $0) }.prefix(3))
-        let old = Snapshot(Array(1...200), after: blocks[1], scene.signers[0])
-        scene.step(milliseconds: 160)
-        scene.receive(stable(old, by: [0, 1, 2], in: scene), from: 1)
-        scene.receive(.piece(try piece(0, of: old)), from: 1)
-        scene.receive(stable(Snapshot([], after: blocks[2], scene.signers[0]), by: [0, 1, 2], in: scene), from: 0)
-        for index in 1...6 {
-            scene.step(milliseconds: 110)
-            if scene.donor == 1 { scene.receive(.piece(try piece(min(index, 1), of: old)), from: 1) }
-        }
-        #expect(scene.stored.map(\.slot) == [2])
     }
 
     @Test func anOldCopyOfTheDirectoryStopsVoting() {

@@ -75,6 +75,9 @@ final class Scene {
         }
     }
 
+    /// Time passes without a step, as during a snapshot.
+    func pause(milliseconds: UInt64) { now += 1_000 * milliseconds }
+
     /// - Parameter copy: the member starts on these older records instead.
     func restart(on copy: [Record]? = nil) {
         var settings = MemberSettings(me: me)

@@ -1,7 +1,9 @@
 // Four durable members in this process, each on its own thread, with real keys, sockets and logs.
 import Foundation
 import Logging
+import Synchronization
 import TriremeByzantine
+import TriremeByzantineCore
 import TriremeByzantineSimulator
 import TriremeEncryption
 
@@ -18,15 +20,52 @@ struct Summing: ReplicatedService {
     }
 }
 
+/// A liar that is honest until the measurement begins. Else the others would depose it while the cluster starts.
+private final class LateLiar: MessageFilter {
+    static let isAwake: Atomic<Bool> = Atomic(false)
+
+    private let liar: Liar
+    private var awake: Liar? { Self.isAwake.load(ordering: .relaxed) ? liar : nil }
+
+    init(_ liar: Liar) { self.liar = liar }
+
+    func hears(_ message: Message, from member: Int, send: Send) -> Bool {
+        awake?.hears(message, from: member, send: send) ?? true
+    }
+    func says(_ message: Message, to member: Int, send: Send) {
+        if let awake { awake.says(message, to: member, send: send) } else { send(message, member) }
+    }
+    func act(send: Send) { awake?.act(send: send) }
+}
+
 struct LoadCluster {
+    struct LostLeader: Error, CustomStringConvertible {
+        let description: String =
+            "member 0 has lost its lead in five starts, so nothing was measured: try an idle machine"
+    }
     typealias Member = ByzantineReplica<Summing>
 
     /// By number, and then member 0's twin.
     private(set) var members: [Member] = []
     private let folder: String
 
-    /// - Parameter liar: how member 0, the first leader, lies.
-    init(in parent: String, liar: ByzantineScenario.Conduct? = nil, seed: UInt64 = 0) async throws {
+    /// Returns a cluster that member 0 leads.
+    ///
+    /// - Parameter liar: how that member lies from then on.
+    static func start(in parent: String, liar: ByzantineScenario.Conduct? = nil, seed: UInt64 = 0) async throws
+        -> LoadCluster
+    {
+        LateLiar.isAwake.store(false, ordering: .relaxed)
+        defer { LateLiar.isAwake.store(true, ordering: .relaxed) }
+        for _ in 0..<5 {
+            let cluster = try await LoadCluster(in: parent, liar: liar, seed: seed)
+            if cluster.members[1].status.view == 0 { return cluster }
+            try cluster.end()
+        }
+        throw LostLeader()
+    }
+
+    private init(in parent: String, liar: ByzantineScenario.Conduct?, seed: UInt64) async throws {
         folder = "\(parent)/\(UUID().uuidString)"
         try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
         var configuration = Configuration(
@@ -51,7 +90,7 @@ struct LoadCluster {
                 try await Member(
                     configuration, id: id, dataDirectory: "\(folder)/\(place)", format: true, joins: false, backup: nil,
                     service: Summing(), logger: logger, onFailure: nil,
-                    filter: conduct.map { conduct in { @Sendable in Liar(conduct, as: 0, $0, seed: seed) } }))
+                    filter: conduct.map { conduct in { @Sendable in LateLiar(Liar(conduct, as: 0, $0, seed: seed)) } }))
         }
         while !members[1...3].allSatisfy(\.status.isReady) { try await Task.sleep(for: .milliseconds(20)) }
     }

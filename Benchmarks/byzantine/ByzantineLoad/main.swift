@@ -25,7 +25,7 @@ func offer(perSecond: Int, for duration: Duration, at members: [Member]) async t
 }
 
 func measureThroughput(in folder: String) async throws {
-    let (cluster, commands) = (try await LoadCluster(in: folder), Array(repeating: Summing.Command(), count: 440))
+    let (cluster, commands) = (try await LoadCluster.start(in: folder), Array(repeating: Summing.Command(), count: 440))
     let (start, length) = (ContinuousClock.now + .seconds(1), Duration.seconds(5))
     let waits = try await withThrowingTaskGroup { group in
         for task in 0..<32 {
@@ -48,7 +48,7 @@ func measureThroughput(in folder: String) async throws {
 }
 
 func measureLatency(in folder: String) async throws {
-    let cluster = try await LoadCluster(in: folder)
+    let cluster = try await LoadCluster.start(in: folder)
     let waits = try await offer(perSecond: 1_000, for: .seconds(5), at: cluster.members)
     print(
         "1,000 commands/s: median \(milliseconds(quantile(0.5, of: waits))), p99 \(milliseconds(quantile(0.99, of: waits)))"
@@ -59,7 +59,7 @@ func measureLatency(in folder: String) async throws {
 func measureFailover(in folder: String) async throws {
     var pauses: [Duration] = []
     for _ in 0..<5 {
-        let cluster = try await LoadCluster(in: folder)
+        let cluster = try await LoadCluster.start(in: folder)
         async let waits = offer(perSecond: 1_000, for: .seconds(1.5), at: Array(cluster.members[1...]))
         try await Task.sleep(for: .milliseconds(500))
         // A member hands nothing over when it stops, so the others see what they would see of a crash.
@@ -74,7 +74,7 @@ func measureLiars(in folder: String) async throws {
     for conduct in ByzantineScenario.Conduct.allCases {
         var runs: [String] = []
         for seed in UInt64(1)...3 {
-            let cluster = try await LoadCluster(in: folder, liar: conduct, seed: seed)
+            let cluster = try await LoadCluster.start(in: folder, liar: conduct, seed: seed)
             // The liar has commands too, whatever becomes of them.
             let lying = Task {
                 for liar in repeatElement(cluster.members.filter { $0.status.id == 0 }, count: 300).joined()

@@ -50,14 +50,23 @@ public struct ByzantineBackup: Sendable {
     }
 
     static func refuseExisting(_ path: String) throws(TriremeError) {
-        guard access(path, F_OK) == 0 else { return }
-        throw TriremeError(.invalidArgument, "\(path.printable) exists, and may be an earlier backup: name a new file")
+        if access(path, F_OK) == 0 { throw existing(path) }
+    }
+    private static func existing(_ path: String) -> TriremeError {
+        TriremeError(.invalidArgument, "\(path.printable) exists, and may be an earlier backup: name a new file")
     }
 
     static func write(_ snapshot: Snapshot, _ terms: ClusterTerms, to path: String) -> TriremeError? {
+        // The name is taken first, since another backup may have got it while this one waited for its quorum.
+        let taken = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+        guard taken >= 0 else { return errno == EEXIST ? existing(path) : unwritable(path) }
+        close(taken)
         guard !SmallFile(path: path).write(MemberCoding.head(of: snapshot, terms) + snapshot.state) else { return nil }
+        defer { for name in [path + ".new", path] { unlink(name) } }
+        return unwritable(path)
+    }
+    private static func unwritable(_ path: String) -> TriremeError {
         let reason = String(cString: strerror(errno))
-        unlink(path + ".new")
         return TriremeError(
             .storage, "\(path.printable) cannot be written (\(reason)): name a file in a writable folder with room")
     }

@@ -71,7 +71,6 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
         self.coder = coder
         thread = try await MemberThread(shared, onFailure: onFailure) { (started) throws(TriremeError) in
             let runner = TypedRunner(sent.service, wires: coder.wires, shared)
-            defer { runner.end() }
             try MemberReactor(shared, runner, filter: filter?(setup.signer))
                 .run(
                     at: dataDirectory, format ? .founding : joins ? .joining : .again, backup: backup, started: started)

@@ -17,6 +17,7 @@ package final class ByzantineCore {
     @exclusivity(unchecked) private var log: VotingLog = VotingLog()
     @exclusivity(unchecked) private var timer: ViewTimer
     @exclusivity(unchecked) private var voice: Voice
+    @exclusivity(unchecked) private var budget: DonorBudget
     /// This member's newest batch, or the start of its generation.
     private var sealed: LanePosition = LanePosition()
     private var timedView: UInt64
@@ -36,7 +37,7 @@ package final class ByzantineCore {
             peers: Peers(signer.terms, me: settings.me), wallClock: wallClock)
         agreement = Agreement(state, settings, signer)
         checkpoints = Checkpoints(snapshot, me: settings.me, signer)
-        (timer, voice) = (ViewTimer(settings), Voice(settings, signer))
+        (timer, voice, budget) = (ViewTimer(settings), Voice(settings, signer), DonorBudget(settings, signer.terms))
         beginGeneration(hasLostVotes: hasLostVotes)
         follow(ground.tree.root)
         for block in contents.chain(from: ground.tree.root, to: state.decided) { decide(block) }
@@ -45,7 +46,7 @@ package final class ByzantineCore {
                 ground.add(block)
                 // The member waits for these batches again, or the only one that has seen their decision would complain alone.
                 for batch in block.batches where batch.signed.member != me {
-                    ground.lanes[batch.signed.member].add(batch)
+                    ground.lanes[batch.signed.member].add(batch, from: me)
                 }
             }
         }
@@ -90,7 +91,7 @@ package final class ByzantineCore {
 
     package func noteSnapshotStored() {
         let former = checkpoints.stored.slot
-        checkpoints.noteStored()
+        checkpoints.noteStored(ground.peers)
         let block = checkpoints.stored.checkpoint.block
         history.noteSnapshot(at: block.slot, after: former)
         if block.slot > decided.slot { follow(HeldBlock(block, id: block.id(signer.keys))) }
@@ -126,7 +127,7 @@ package final class ByzantineCore {
         precondition(maySeal && payload.count <= terms.batchBytes, "the lane has no room for this batch")
         let batch = Batch(payload, of: me, after: sealed, asksForSnapshot: asksForSnapshot, signer)
         sealed = batch.position
-        ground.lanes[me].add(batch)
+        ground.lanes[me].add(batch, from: me)
         voice.send(.batch(batch.signed), to: ground.peers.others)
         return sealed
     }
@@ -169,13 +170,12 @@ package final class ByzantineCore {
             guard (0..<terms.members).contains(lane) else { return false }
             guard let lanes = block(id)?.gathered, lane < lanes.count else { break }
             for batch in lanes[lane]
-            where batch.signed.mark.sequence <= from && voice.takeShare(batch.weight, of: member) {
+            where batch.signed.mark.sequence <= from && budget.take(batch.weight, for: member) {
                 voice.send(.batch(batch.signed), to: [member])
             }
         case .stable(let stable): return checkpoints.note(stable)
         case .fetchPieces(let root, let first):
-            guard voice.takeShare(SnapshotFetch.piecesAtOnce * terms.batchBytes, of: member) else { break }
-            for piece in checkpoints.pieces(of: root, from: first) { voice.send(.piece(piece), to: [member]) }
+            budget.note(DonorBudget.PieceRequest(member: member, root: root, first: first))
         case .piece(let piece): return checkpoints.note(piece, from: member)
         case .lie(let lie): return (0..<terms.members).contains(lie.member) && note(lie)
         }
@@ -188,7 +188,7 @@ package final class ByzantineCore {
 
     private func take(_ status: Status, from member: Int, isLinkBusy: Bool) -> Bool {
         guard status.held.count == terms.members, status.reported.count <= Status.reportedSlots,
-            status.prepare.map({ $0.claim.kind == .prepare }) != false,
+            status.heldSnapshots.count <= 3, status.prepare.map({ $0.claim.kind == .prepare }) != false,
             status.checkpoint.map({ checkpoints.note($0, of: member) }) != false
         else { return false }
         ground.peers.note(status, of: member, now: timer.now)
@@ -216,12 +216,12 @@ package final class ByzantineCore {
         let mayProveFork =
             known != nil && known?.signed.signature != signed.signature && ground.peers.lie(of: member) == nil
         // The own lane has only what this start has sealed.
-        let isTaken = member != me && ground.lanes[member].hasRoom(for: mark)
+        let isTaken = member != me && ground.lanes[member].hasRoom(for: signed)
         guard isTaken || mayProveFork || ground.tree.wants(mark, of: member) else { return true }
         let batch = Batch(signed, signer.keys)
         guard signer.isValid(batch.claim, by: member) else { return false }
         if let known, known.position != batch.position { _ = note(Lie(of: member, known.claim, batch.claim)) }
-        if isTaken { ground.lanes[member].add(batch) }
+        if isTaken { ground.lanes[member].add(batch, from: sender) }
         ground.tree.offer(batch, from: sender, ground.lanes)
         return true
     }
@@ -264,7 +264,9 @@ package final class ByzantineCore {
     /// - Parameter now: of a clock that never goes back.
     package func advance(now: UInt64, wallClock: UInt64) {
         timer.advance(to: now)
+        budget.advance(to: timer.now)
         ground.wallClock = wallClock
+        ground.tree.beginStep(wallClock: wallClock)
         castDurableVotes()
         agreement.lock(&ground)
         learnDecisions()
@@ -277,19 +279,28 @@ package final class ByzantineCore {
             if let block = agreement.propose(&ground) {
                 voice.send(.propose(view: agreement.state.view, block), to: ground.peers.others)
             }
-            agreement.prepare(&ground)
+            agreement.prepare(&ground, timeout: timer.timeout)
         }
         for member in agreement.takeOffenders() { noteInvalid(from: member) }
-        checkpoints.review(decidedSlot: decided.slot, isStalled: timer.now - decidedAt > timer.timeout)
-        if let (request, donor) = checkpoints.request(now: timer.now, retry: timer.timeout) {
-            voice.send(request, to: [donor])
-        }
+        exchangeSnapshots()
         let voted = agreement.votedBlocks(&ground)
         if log.isDue(agreement.state, forDecision: checkpoints.isDue || timer.now - decidedAt >= settings.heartbeat) {
             log.store(agreement.state, after: voted)
         }
         ground.tree.endStep(now: timer.now, retry: timer.retry) { voice.send($0, to: [$1]) }
         voice.sendStatus(now: timer.now, decided: decided.slot, checkpoints, ground, history)
+    }
+
+    private func exchangeSnapshots() {
+        checkpoints.review(decidedSlot: decided.slot, isStalled: timer.now - decidedAt > timer.timeout, ground.peers)
+        if let (request, donor) = checkpoints.request(now: timer.now, timeout: timer.timeout) {
+            voice.send(request, to: [donor])
+        }
+        budget.answerPieceRequests { request in
+            let pieces = checkpoints.pieces(of: request.root, from: request.first)
+            for piece in pieces { voice.send(.piece(piece), to: [request.member]) }
+            return pieces.count * terms.batchBytes
+        }
     }
 
     /// The member counts its own votes as it counts the others'.
@@ -333,6 +344,7 @@ package final class ByzantineCore {
     private func decide(_ block: HeldBlock) {
         precondition(block.block.parent == decided.hash, "a decided block does not follow the one before")
         history.append(block)
+        budget.noteDecided(bytes: block.weight)
         log.store(block)
         follow(block)
     }
@@ -344,13 +356,13 @@ package final class ByzantineCore {
         decidedAt = timer.now
     }
 
-    /// A member complains when any batch stays undecided for a timeout ◆, unless it is far behind itself.
+    /// A member complains when any batch stays undecided for a timeout ◆, unless it is far behind itself or no quorum has started yet.
     private func watchLeader() {
         agreement.followWishes(ground.peers)
         let isNewView = exchange(&timedView, with: agreement.state.view) != agreement.state.view
         if isNewView { timer.noteNewView() }
         let isExcused =
-            isNewView
+            isNewView || !ground.peers.haveStarted
             || ground.peers.areAhead(of: decided.slot + (checkpoints.isFetching ? 0 : ClusterTerms.slotWindow))
         for lane in ground.lanes.indices {
             if isExcused { ground.lanes[lane].restartWait() }

@@ -37,6 +37,9 @@ package struct Status: Equatable, Sendable {
     /// For each lane, the last batch that the sender holds.
     package var held: [LaneMark] = []
     package var stableSlot: UInt64 = 0
+    /// The slots of the snapshots that the sender can give, and of the one that it fetches.
+    package var heldSnapshots: [UInt64] = []
+    package var wantedSnapshot: UInt64?
     /// For the sender's newest snapshot, while that is not stable.
     package var checkpoint: SignedClaim?
     /// The hash of the state with which the sender was founded, until a snapshot is stable.

@@ -4,8 +4,10 @@
 package struct ClusterTerms: Equatable, Sendable {
     /// A chain of undecided blocks has at most so many batches of one lane.
     package static let laneWindow: UInt64 = 16
-    /// A member prepares no block that is further ahead of its last decision.
+    /// A member holds no block that is further ahead of its last decision.
     package static let slotWindow: UInt64 = 32
+    /// It prepares a new block only so far ahead. Else a leader could decide slots faster than a member that it leaves out learns them.
+    static let prepareWindow: UInt64 = 4
     /// By so much a proposal's time may differ from a member's clock.
     package static let clockTolerance: UInt64 = 1_000_000
 

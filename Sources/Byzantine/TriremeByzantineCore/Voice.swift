@@ -1,12 +1,9 @@
 // What a member tells the others. It signs a vote only once that is durable.
 
 struct Voice {
-    private static let batchesPerTurn: Int = 32
-
     private let settings: MemberSettings
     private let signer: Signer
     private var outbox: [ByzantineCore.Outgoing] = []
-    private var servedBytes: [Int: Int] = [:]
     private var status: Status = Status()
     private var durable: VotingState?
     private var isStatusDue: Bool = false
@@ -21,16 +18,7 @@ struct Voice {
     mutating func send(_ message: Message, to receivers: [Int]) {
         outbox.append(ByzantineCore.Outgoing(message: message, receivers: receivers))
     }
-    mutating func takeMessages() -> [ByzantineCore.Outgoing] {
-        servedBytes = [:]
-        return exchange(&outbox, with: [])
-    }
-
-    /// Whether that member gets so much more of what it asks for. Else a few small requests would take the whole turn.
-    mutating func takeShare(_ bytes: Int, of member: Int) -> Bool {
-        servedBytes[member, default: 0] += bytes
-        return servedBytes[member, default: 0] <= Self.batchesPerTurn * (signer.terms.batchBytes + Batch.overheadBytes)
-    }
+    mutating func takeMessages() -> [ByzantineCore.Outgoing] { exchange(&outbox, with: []) }
 
     /// Returns the votes that are new.
     mutating func follow(_ state: VotingState) -> (prepare: SignedClaim?, viewChange: Message?) {
@@ -67,6 +55,7 @@ struct Voice {
         guard durable != nil else { return }
         (status.decidedSlot, status.held, status.liars) = (decided, ground.lanes.map(\.tip.mark), ground.peers.liars)
         (status.stableSlot, status.checkpoint) = (checkpoints.newestStable.slot, checkpoints.ownClaim)
+        (status.heldSnapshots, status.wantedSnapshot) = (checkpoints.heldSlots, checkpoints.wantedSlot)
         status.founding = durable?.isRecovering == true ? nil : checkpoints.founding
         for member in ground.peers.others {
             var status = status

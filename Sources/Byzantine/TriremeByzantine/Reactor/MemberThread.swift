@@ -25,11 +25,13 @@ final class MemberThread: Sendable {
             let body = Unmanaged.passRetained(
                 Body {
                     var (waiting, failure) = (Optional(starter), TriremeError?.none)
+                    let expiry = Self.expireRequests(in: shared.inbox)
                     do throws(TriremeError) { try run { waiting.take()?.resume(returning: nil) } } catch {
                         failure = error
                     }
                     if let failure, waiting == nil { shared.log(.critical, "the member ends: \(failure.message)") }
                     shared.end(failure: failure)
+                    expiry.cancel()
                     ended.leave()
                     if let waiting { return waiting.resume(returning: failure ?? shared.inbox.endReason) }
                     if let failure, let onFailure { Task { await onFailure(failure) } }
@@ -51,6 +53,14 @@ final class MemberThread: Sendable {
         if let refusal { throw refusal }
     }
     deinit { shared.inbox.close() }
+
+    private static func expireRequests(in inbox: Inbox) -> any DispatchSourceTimer {
+        let timer = DispatchSource.makeTimerSource(queue: DispatchQueue(label: "trireme-timeouts"))
+        timer.setEventHandler { inbox.expire(now: trm_monotonic_nanoseconds()) }
+        timer.schedule(deadline: .now(), repeating: .milliseconds(20))
+        timer.activate()
+        return timer
+    }
 
     /// Afterwards another member may have the directory and the ports.
     func stop() {

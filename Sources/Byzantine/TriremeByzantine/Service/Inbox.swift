@@ -10,6 +10,8 @@ final class Inbox: Sendable {
     private struct State {
         var waiting: ArraySlice<Request> = []
         var local: [Request] = []
+        /// Those that the member's thread has taken. A timeout or a stop ends them even while the service holds that thread.
+        var taken: [Request] = []
         var weight: Int = 0
         var batchBytes: Int = 0
         var isAsleep: Bool = false
@@ -65,6 +67,12 @@ final class Inbox: Sendable {
         _ = trm_event_signal(bell)
     }
 
+    func expire(now: UInt64) {
+        for request in remove(where: { $0.deadline <= now }) {
+            request.giveUp(TriremeError(.unavailable, "no quorum has decided in time; see the member's status"))
+        }
+    }
+
     // MARK: The member's thread
 
     /// Returns whether the thread may sleep.
@@ -89,6 +97,7 @@ final class Inbox: Sendable {
             }
             state.waiting = Array(state.waiting.dropFirst(taken.count))[...]
             Self.forget(taken, &state)
+            state.taken += taken
             return taken
         }
     }
@@ -96,18 +105,20 @@ final class Inbox: Sendable {
     func takeLocalRequests() -> [Request] {
         state.withLock { state in
             Self.forget(state.local[...], &state)
+            state.taken += state.local
             return exchange(&state.local, with: [])
         }
     }
 
-    func remove(where isOver: (Request) -> Bool) -> [Request] {
+    private func remove(where isOver: (Request) -> Bool) -> [Request] {
         state.withLock { state in
-            let over = (state.waiting + state.local).filter(isOver)
-            guard !over.isEmpty else { return [] }
+            state.taken.removeAll(where: \.isOver)
+            let (over, taken) = ((state.waiting + state.local).filter(isOver), state.taken.filter(isOver))
+            guard !over.isEmpty else { return taken }
             state.waiting.removeAll(where: isOver)
             state.local.removeAll(where: isOver)
             Self.forget(over, &state)
-            return Array(over)
+            return taken + over
         }
     }
 

@@ -4,11 +4,9 @@ import TriremeByzantineCore
 struct OwnBatches {
     /// With fewer batches undecided, the next one leaves at once. Otherwise it grows, since each batch costs every member a signature.
     private static let eagerBatches: Int = 2
-    private static let lookNanoseconds: UInt64 = 10_000_000
 
     private let inbox: Inbox
     private var sealed: [(position: LanePosition, requests: ArraySlice<Request>)] = []
-    private var lookAt: UInt64 = 0
 
     init(_ inbox: Inbox) { self.inbox = inbox }
 
@@ -43,19 +41,5 @@ struct OwnBatches {
                 if case .commands = request.work { request.giveUp(reason) } else { inbox.add(request) }
             }
         }
-    }
-
-    mutating func expire(now: UInt64) {
-        guard now >= lookAt else { return }
-        lookAt = now + Self.lookNanoseconds
-        let overdue = inbox.remove { $0.deadline <= now } + sealed.flatMap(\.requests).filter { $0.deadline <= now }
-        for request in overdue {
-            request.giveUp(
-                TriremeError(.unavailable, "no quorum has decided in time; see the member's status"))
-        }
-    }
-
-    mutating func end(_ reason: TriremeError) {
-        for request in exchange(&sealed, with: []).flatMap(\.requests) { request.giveUp(reason) }
     }
 }

@@ -60,6 +60,8 @@ final class Request: Sendable {
         }.get()
     }
 
+    var isOver: Bool { state.withLock { if case .over = $0 { true } else { false } } }
+
     /// Returns false if it is over. Otherwise its commands may be executed from now on.
     func markSealed() -> Bool {
         state.withLock { state in

@@ -67,7 +67,6 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
     }
 
     func seal(into core: ByzantineCore) -> Bool {
-        own.expire(now: trm_monotonic_nanoseconds())
         if core.maySeal, !exchange(&hasGreeted, with: true) {
             core.seal([])
             return true
@@ -79,8 +78,6 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
         core.seal([])
         return true
     }
-
-    func end() { own.end(shared.inbox.endReason) }
 
     // MARK: Execution
 

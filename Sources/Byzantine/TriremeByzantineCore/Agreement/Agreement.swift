@@ -143,8 +143,10 @@ struct Agreement {
         guard leads, let tip = state.tip else { return nil }
         let root = ground.tree.root
         let last = [tip, proposal ?? tip].reduce(root.id) { $1.slot > $0.slot ? $1 : $0 }
+        // A base that only this member has decided needs its prepare too, since the next slot may be beyond the others' windows.
+        guard last != tip || state.commit != nil else { return nil }
         guard last == root.id || last == state.commit, let path = ground.path(to: last), path.isReady,
-            ground.tree.isInWindow(last.slot + 1)
+            last.slot < root.id.slot + ClusterTerms.prepareWindow
         else { return nil }
         let parent = (path.blocks.last ?? root).block
         let cut = ground.lanes.indices.map { lane in
@@ -164,15 +166,15 @@ struct Agreement {
     }
 
     /// Prepares the last block that it holds whole on the way to the leader's proposal.
-    mutating func prepare(_ ground: inout Ground) {
+    mutating func prepare(_ ground: inout Ground, timeout: UInt64) {
         guard let tip = state.tip else { return }
         let (root, goal) = (ground.tree.root, proposal.flatMap { $0.slot > tip.slot ? $0 : nil } ?? tip)
         guard let path = ground.path(to: goal, fromLeader) else { return }
         // The blocks that a member prepares in one view descend from each other, and from the view's base ◆.
         guard tip.slot <= root.id.slot || path.ready.contains(where: { $0.id == tip }) else { return }
         var last = root
-        for block in path.ready {
-            guard block.id.slot <= tip.slot || isAcceptable(block, after: last.block, ground.wallClock) else {
+        for block in path.ready where block.id.slot <= max(tip.slot, root.id.slot + ClusterTerms.prepareWindow) {
+            guard block.id.slot <= tip.slot || isAcceptable(block, after: last.block, ground.wallClock, timeout) else {
                 break
             }
             last = block
@@ -181,10 +183,16 @@ struct Agreement {
     }
 
     /// The member has the block's version, and the block's time does not fall, and its clock was near this member's when it came ◆.
-    private mutating func isAcceptable(_ held: HeldBlock, after parent: Block, _ wallClock: UInt64) -> Bool {
-        let (block, tolerance, arrivedAt) = (held.block, ClusterTerms.clockTolerance, min(held.arrivedAt, wallClock))
+    private mutating func isAcceptable(_ held: HeldBlock, after parent: Block, _ wallClock: UInt64, _ timeout: UInt64)
+        -> Bool
+    {
+        let (block, tolerance) = (held.block, ClusterTerms.clockTolerance)
+        let latest = min(held.arrival.latest, wallClock)
+        let earliest = min(held.arrival.earliest, latest)
+        // Clocks pace the requests for snapshots. A leader that could hold their batches back for long could save many up.
+        guard !held.asksForSnapshot || wallClock - latest <= max(tolerance, timeout) else { return false }
         guard block.version >= parent.version, settings.versions.contains(block.version) else { return false }
-        let isTimely = (arrivedAt - min(arrivedAt, tolerance)...wallClock + tolerance).contains(block.clock)
+        let isTimely = (earliest - min(earliest, tolerance)...latest + tolerance).contains(block.clock)
         if !isTimely { untimelySlot = block.slot }
         return isTimely && block.time == max(parent.time, block.clock)
     }

@@ -48,8 +48,8 @@ package final class HeldBlock {
     /// Some lane does not continue the parent's chain, so no honest member prepares this block.
     private(set) var isBroken: Bool = false
     private var missingCount: UInt64 = .max
-    /// By this member's wall clock.
-    var arrivedAt: UInt64 = 0
+    /// This member's wall clock at its steps before and after the block's arrival. A long snapshot may lie between them.
+    var arrival: (earliest: UInt64, latest: UInt64) = (0, .max)
     /// See ``Batch/storedIn``.
     var storedIn: UInt64 = 0
 
@@ -58,6 +58,7 @@ package final class HeldBlock {
     var isComplete: Bool { missingCount == 0 && !isBroken }
     /// In the order of execution.
     package var batches: [Batch] { gathered.flatMap { $0.reversed() } }
+    var asksForSnapshot: Bool { gathered.joined().contains { $0.signed.asksForSnapshot } }
     var weight: Int { gathered.joined().reduce(Self.overheadBytes) { $0 + $1.weight } }
 
     /// Each lane continues the parent's chain, or begins a later generation ◆.

@@ -42,13 +42,18 @@ struct BlockTree {
     var heldBytes: Int { blocks.values.reduce(0) { $0 + $1.weight } }
     var dueAt: UInt64 { requests.values.reduce(.max) { min($0, $1.dueAt) } }
 
-    func isInWindow(_ slot: UInt64) -> Bool { slot > root.id.slot && slot - root.id.slot <= ClusterTerms.slotWindow }
+    private func isInWindow(_ slot: UInt64) -> Bool {
+        slot > root.id.slot && slot - root.id.slot <= ClusterTerms.slotWindow
+    }
     func wants(_ id: BlockID) -> Bool { requests[Gap(block: id, lane: nil)] != nil }
     func wants(_ mark: LaneMark, of lane: Int) -> Bool { blocks.values.contains { $0.lacks(mark, in: lane) } }
 
     mutating func add(_ block: HeldBlock, wallClock: UInt64) {
         guard isInWindow(block.id.slot), blocks[block.id] == nil else { return }
-        (blocks[block.id], block.arrivedAt) = (block, wallClock)
+        (blocks[block.id], block.arrival.earliest) = (block, wallClock)
+    }
+    func beginStep(wallClock: UInt64) {
+        for block in blocks.values { block.arrival.latest = min(block.arrival.latest, wallClock) }
     }
     /// Gives a batch to the blocks that wait for it, and then the earlier ones that the lanes have.
     ///

@@ -51,8 +51,17 @@ struct Peers {
     /// How many of the others have not wished to leave this view.
     func countContent(with view: UInt64) -> Int { all.count { $0.status != nil && $0.wish <= view } }
 
+    /// Whether enough others for a quorum were heard since this member's start.
+    var haveStarted: Bool { all.count { $0.status != nil } >= 2 * terms.faults }
+
     /// Whether an honest member has decided beyond this slot.
     func areAhead(of slot: UInt64) -> Bool { all.count { $0.status?.decidedSlot ?? 0 > slot } > terms.faults }
+
+    /// Whether an honest member has gone beyond this snapshot, and cannot give it.
+    func haveDropped(snapshot slot: UInt64) -> Bool {
+        all.count { $0.status.map { $0.stableSlot > slot && !$0.heldSnapshots.contains(slot) } == true } > terms.faults
+    }
+    func want(snapshot slot: UInt64) -> Bool { all.contains { $0.status?.wantedSnapshot == slot } }
 
     /// A block is decided if more members report that than may lie ◆.
     func reportedBlock(at slot: UInt64) -> (id: BlockID, reporters: [Int])? {

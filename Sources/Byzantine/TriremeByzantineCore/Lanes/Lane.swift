@@ -6,30 +6,38 @@ struct Lane {
     private(set) var tip: LanePosition
     /// Of the tip's generation, by sequence number. Those beyond the tip have come early.
     private var batches: [UInt64: Batch] = [:]
+    /// Other early batches for those places, one from each sender. So a liar's junk cannot keep out what an honest member passes on.
+    private var rivals: [(sender: Int, batch: Batch)] = []
     /// The tip at the time when the lane began to wait for a decision.
     private var awaited: (mark: LaneMark, since: UInt64)?
 
     init(decided: LanePosition) { (self.decided, tip) = (decided, decided) }
 
-    var heldBytes: Int { batches.values.reduce(0) { $0 + $1.weight } }
+    var heldBytes: Int { (batches.values + rivals.map(\.batch)).reduce(0) { $0 + $1.weight } }
     var undecidedCount: Int { Int(tip.mark.distance(from: decided.mark) ?? 0) }
 
     subscript(mark: LaneMark) -> Batch? { mark.generation == tip.mark.generation ? batches[mark.sequence] : nil }
 
     /// Asked before the batch is hashed.
-    func hasRoom(for mark: LaneMark) -> Bool {
+    func hasRoom(for signed: SignedBatch) -> Bool {
+        let mark = signed.mark
         guard mark.generation == tip.mark.generation else { return mark > tip.mark && mark.sequence == 1 }
-        return mark > tip.mark && self[mark] == nil
+        return mark > tip.mark && self[mark]?.signed.signature != signed.signature
             && mark.distance(from: decided.mark) ?? .max <= ClusterTerms.laneWindow
     }
 
-    mutating func add(_ batch: Batch) {
+    mutating func add(_ batch: Batch, from sender: Int) {
         let mark = batch.position.mark
-        guard hasRoom(for: mark) else { return }
+        guard hasRoom(for: batch.signed) else { return }
         if mark.generation > tip.mark.generation {
             (batches, tip) = ([:], LanePosition(LaneMark(generation: mark.generation), hash: batch.signed.parent))
         }
-        batches[mark.sequence] = batch
+        if batches[mark.sequence] == nil {
+            batches[mark.sequence] = batch
+        } else {
+            rivals.removeAll { ($0.sender, $0.batch.position.mark) == (sender, mark) }
+            rivals.append((sender, batch))
+        }
         link()
     }
 
@@ -46,11 +54,13 @@ struct Lane {
     private mutating func link() {
         while let next = batches[tip.mark.sequence + 1] {
             guard next.signed.parent == tip.hash else {
-                batches[tip.mark.sequence + 1] = nil
-                break
+                let rival = rivals.firstIndex { $0.batch.position.mark == next.position.mark }
+                batches[tip.mark.sequence + 1] = rival.map { rivals.remove(at: $0).batch }
+                continue
             }
             tip = next.position
         }
+        rivals.removeAll { [tip] in $0.batch.position.mark <= tip.mark }
     }
 
     /// The position that a leader proposes after `parent`, which is at most `room` batches further.

@@ -16,7 +16,6 @@ struct Checkpoints {
     private(set) var stored: Snapshot
     /// The one before, if a member was fetching it. The history has the blocks after it too.
     private var former: Snapshot?
-    private var isStoredWanted: Bool = false
     /// The last block that the service has executed.
     private(set) var executed: Block
     /// How often this member's state has differed from a quorum's.
@@ -45,6 +44,8 @@ struct Checkpoints {
 
     var founding: Hash? { stored.checkpoint.isFounding ? stored.checkpoint.root : nil }
     var isFetching: Bool { fetch != nil }
+    var wantedSlot: UInt64? { isFetching ? target?.slot : nil }
+    var heldSlots: [UInt64] { [former?.slot, stored.slot, own?.snapshot.slot].compactMap(\.self) }
     /// While this is false, the service's state must answer nothing.
     var isStateSound: Bool { !isDiverged && !needsRestore }
 
@@ -102,8 +103,7 @@ struct Checkpoints {
         piece.bytes.count <= signer.terms.batchBytes && fetch?.take(piece, from: member, signer.keys) != false
     }
 
-    mutating func pieces(of root: Hash, from first: Int) -> [SnapshotPiece] {
-        isStoredWanted = isStoredWanted || root == stored.checkpoint.root
+    func pieces(of root: Hash, from first: Int) -> [SnapshotPiece] {
         let snapshot = [stored, own?.snapshot, former].first { $0?.checkpoint.root == root } ?? nil
         return (0..<SnapshotFetch.piecesAtOnce).compactMap { snapshot?.piece(first &+ $0) }
     }
@@ -111,7 +111,7 @@ struct Checkpoints {
     // MARK: Stability
 
     /// - Parameter isStalled: no decision has come for a timeout, so the others may not have the missing blocks any more.
-    mutating func review(decidedSlot: UInt64, isStalled: Bool) {
+    mutating func review(decidedSlot: UInt64, isStalled: Bool, _ peers: Peers) {
         if let own, own.snapshot.slot > newestStable.slot {
             signatures[me] = own.signed
             let alike = signatures.map { $0?.claim == own.signed.claim ? $0?.signature : nil }
@@ -122,7 +122,7 @@ struct Checkpoints {
         }
         guard storing == nil else { return }
         // A member that gets on keeps its target, or it might chase newer ones for ever.
-        if newestStable.slot > target?.slot ?? stored.slot, target == nil || fetch?.isHopeless ?? isStalled {
+        if newestStable.slot > target?.slot ?? stored.slot, target == nil || fetch?.isHopeless(peers) ?? isStalled {
             aim(at: newestStable)
         }
         guard let target else { return }
@@ -141,8 +141,8 @@ struct Checkpoints {
         store(Snapshot(state, after: target.checkpoint.block, signatures: target.signatures, signer))
     }
 
-    mutating func request(now: UInt64, retry: UInt64) -> (message: Message, to: Int)? {
-        fetch?.request(now: now, retry: retry)
+    mutating func request(now: UInt64, timeout: UInt64) -> (message: Message, to: Int)? {
+        fetch?.request(now: now, timeout: timeout)
     }
 
     private mutating func noteDivergence() { if !exchange(&isDiverged, with: true) { divergences += 1 } }
@@ -154,9 +154,9 @@ struct Checkpoints {
         return snapshot
     }
 
-    mutating func noteStored() {
+    mutating func noteStored(_ peers: Peers) {
         guard let snapshot = storing.take()?.snapshot else { preconditionFailure("no snapshot was being stored") }
-        former = exchange(&isStoredWanted, with: false) ? stored : nil
+        former = peers.want(snapshot: stored.slot) ? stored : nil
         if own?.snapshot.checkpoint != snapshot.checkpoint {
             (needsRestore, isDue, executed) = (true, false, snapshot.checkpoint.block)
             schedule = SnapshotSchedule(after: snapshot, signer.terms)

@@ -1,8 +1,9 @@
-// Fetches a stable snapshot piece by piece, from whichever member answers.
+// Fetches a stable snapshot piece by piece. A donor is asked again as long as it answers within a timeout, and otherwise the next member is.
 
 struct SnapshotFetch {
     /// A member answers one request with so many pieces. That is more than all lanes order in a round trip, so a fetch outruns them.
     static let piecesAtOnce: Int = 32
+    private static let timeoutsMaximum: UInt64 = 64
 
     private let checkpoint: Checkpoint
     private var state: [UInt8] = []
@@ -11,73 +12,74 @@ struct SnapshotFetch {
     /// Pieces of the present donor that have overtaken the expected one. They cannot be checked yet.
     private var early: [Int: SnapshotPiece] = [:]
     private var askedUpTo: Int = 0
-    private var asked: (donor: Int, at: UInt64)?
-    /// When the donor last gave two pieces, and the index then. A slow link needs longer than a timeout for all of them.
-    private var progress: (index: Int, at: UInt64) = (0, 0)
-    /// The donors whose last request has brought nothing.
-    private var failed: Set<Int> = []
-    private let others: [Int]
-    private var donors: DonorRanking
+    /// The first one is the present donor.
+    private var donors: [Int]
+    private var askedAt: UInt64?
+    /// For one answer. It doubles only once more donors were slow than may lie, so a liar cannot drip its pieces.
+    private var allowedTimeouts: UInt64 = 1
+    private var slowDonors: Set<Int> = []
 
-    init(_ checkpoint: Checkpoint, from others: [Int]) {
-        (self.checkpoint, self.others, expected) = (checkpoint, others, checkpoint.root)
-        donors = DonorRanking(members: others.count + 1)
+    init(_ checkpoint: Checkpoint, from donors: [Int]) {
+        (self.checkpoint, self.donors, expected) = (checkpoint, donors, checkpoint.root)
         state.reserveCapacity(checkpoint.byteCount)
     }
 
     var finished: [UInt8]? { state.count >= checkpoint.byteCount ? state : nil }
 
-    /// Whether a newer snapshot is better: nothing is lost by it, or an honest member does not give this one any more.
-    var isHopeless: Bool { index == 0 || failed.count > others.count / 3 }
+    /// Whether a newer snapshot is better: nothing is lost by it, or an honest member does not have this one any more.
+    func isHopeless(_ peers: Peers) -> Bool {
+        finished == nil && (index == 0 || peers.haveDropped(snapshot: checkpoint.block.slot))
+    }
 
     /// Returns false for a false piece. The service reads only what a quorum has signed ◆.
     mutating func take(_ piece: SnapshotPiece, from member: Int, _ keys: any SigningKeys) -> Bool {
-        guard member == asked?.donor || piece.index == index, piece.root == checkpoint.root, piece.index >= index,
-            piece.index < askedUpTo
-        else {
+        guard piece.root == checkpoint.root else { return true }
+        guard piece.index == index || member == donors[0] && piece.index > index, piece.index < askedUpTo else {
             return true
         }
         early[piece.index] = piece
         while let next = early.removeValue(forKey: index) {
             guard Snapshot.link(next.bytes[...], next: next.next, keys) == expected else {
                 // An early piece is the donor's, and this one may be a former donor's.
-                let giver = next.index == piece.index ? member : asked?.donor ?? member
-                donors.noteTimeout(of: giver, after: 1_000_000)
-                failed.insert(giver)
-                if giver == asked?.donor { asked = nil }
+                let giver = next.index == piece.index ? member : donors[0]
+                if giver == donors[0] { changeDonor() }
                 return giver != member
             }
             state += next.bytes
             (index, expected) = (index + 1, next.next)
-            failed.remove(member)
         }
         return true
     }
 
     /// What a late donor has given stays.
-    mutating func request(now: UInt64, retry: UInt64) -> (message: Message, to: Int)? {
-        if let (donor, since) = asked {
-            if index >= progress.index + 2 { progress = (index, now) }
-            guard index >= askedUpTo || now >= progress.at + retry else { return nil }
-            if index + Self.piecesAtOnce == askedUpTo { failed.insert(donor) }
-            if index < askedUpTo {
-                donors.noteTimeout(of: donor, after: retry)
+    mutating func request(now: UInt64, timeout: UInt64) -> (message: Message, to: Int)? {
+        if let waited = askedAt.map({ now - $0 }) {
+            if index >= askedUpTo {
+                slowDonors = []
+                if 2 * waited < allowedTimeouts * timeout { allowedTimeouts = max(allowedTimeouts / 2, 1) }
             } else {
-                donors.noteAnswer(of: donor, after: now - since)
+                guard waited >= allowedTimeouts * timeout else { return nil }
+                slowDonors.insert(donors[0])
             }
+            if slowDonors.count > donors.count / 3 {
+                (slowDonors, allowedTimeouts) = ([], min(2 * allowedTimeouts, Self.timeoutsMaximum))
+            }
+            if waited >= timeout { changeDonor() }
         }
-        donors.forget(now: now, retry: retry)
-        guard let donor = donors.best(of: others) else { return nil }
-        (asked, askedUpTo, early) = ((donor, now), index + Self.piecesAtOnce, [:])
-        progress = (index, now)
-        return (.fetchPieces(root: checkpoint.root, first: index), donor)
+        (askedAt, askedUpTo) = (now, index + Self.piecesAtOnce)
+        return (.fetchPieces(root: checkpoint.root, first: index), donors[0])
+    }
+
+    private mutating func changeDonor() {
+        donors.append(donors.removeFirst())
+        (askedAt, early) = (nil, [:])
     }
 
     /// The same for a newer snapshot. The donor has not been quick enough for this one.
     func restarted(for newer: Checkpoint) -> SnapshotFetch {
-        var fetch = SnapshotFetch(newer, from: others)
-        fetch.donors = donors
-        if let donor = asked?.donor { fetch.donors.noteTimeout(of: donor, after: 0) }
+        var fetch = SnapshotFetch(newer, from: donors)
+        fetch.allowedTimeouts = allowedTimeouts
+        fetch.changeDonor()
         return fetch
     }
 }

@@ -23,7 +23,6 @@ struct SnapshotSchedule {
     /// Returns whether a snapshot follows this block.
     mutating func count(_ block: HeldBlock) -> Bool {
         bytesLeft -= block.weight
-        return bytesLeft <= 0
-            || !tooSoon.contains(block.block.clock) && block.gathered.joined().contains { $0.signed.asksForSnapshot }
+        return bytesLeft <= 0 || !tooSoon.contains(block.block.clock) && block.asksForSnapshot
     }
 }

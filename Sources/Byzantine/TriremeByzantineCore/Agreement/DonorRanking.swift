@@ -1,4 +1,4 @@
-// Whom to ask for blocks and snapshots: the member that was quickest last time.
+// Whom to ask for blocks and their batches: the member that was quickest last time.
 
 /// A liar that answers late or never loses its place to an honest member. So it costs one wait, and not one for each request.
 struct DonorRanking {
