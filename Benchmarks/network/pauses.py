@@ -36,10 +36,17 @@ class Call(NamedTuple):
     end: float
 
 
+def cpu_ticks() -> list[int]:
+    """By state. The fourth and the fifth are idle."""
+    return [int(word) for word in pathlib.Path("/proc/stat").read_text().split()[1:9]]
+
+
 class Cluster:
     def __init__(self, network: namespaces.Network) -> None:
         self._network = network
         self._processes: dict[int, subprocess.Popen[bytes]] = network.hosts
+        # Of all CPUs, during the last load up to its kill.
+        self.idle_percent = 0.0
 
     def start(self, kind: str) -> None:
         settings: dict[str, Any] = {
@@ -85,7 +92,10 @@ class Cluster:
         sites = list(self._processes) if only is None else [only]
         for site in sites:
             self.tell(site, line.format(site=site))
+        before = cpu_ticks()
         time.sleep(seconds)
+        ticks = [now - then for now, then in zip(cpu_ticks(), before)]
+        self.idle_percent = 100 * sum(ticks[3:5]) / max(sum(ticks), 1)
         death = time.monotonic() * 1000
         if victim is not None:
             self._network.kill(victim)
@@ -135,7 +145,7 @@ def measure_commands(kind: str, trips: list[list[float]], victim: int, rate: flo
         raise RuntimeError(f"the share of site {wrong[0]} is {shares[wrong[0]]}, after {len(calls[wrong[0]])} commands")
     before = statistics.mean(median(own, death - 1000 * SECONDS_BEFORE, death) - bound(trips, site) for site, own in calls.items())
     after = statistics.mean(median(own, death + 2000) - bound(trips, site, victim) for site, own in calls.items())
-    row(kind, victim, before, after, *(longest_gap(calls[site], death) if site in calls else "" for site in SITES))
+    row(kind, victim, hosts.idle_percent, before, after, *(longest_gap(calls[site], death) if site in calls else "" for site in SITES))
 
 
 def measure_one_home(trips: list[list[float]], victim: int, rate: float) -> None:
@@ -150,8 +160,8 @@ def measure_one_home(trips: list[list[float]], victim: int, rate: float) -> None
         hosts.load(f"count {WARMUP_SECONDS} 20")
         before = above_bounds(hosts, None)
         calls, death = hosts.load(f"count 3.5 {rate / len(SITES)}", victim, 1.5, only=worst)
-        after = above_bounds(hosts, victim)
-    row("one-home", victim, before, after, *(longest_gap(calls[site], death) if site in calls else "" for site in SITES))
+        idle, after = hosts.idle_percent, above_bounds(hosts, victim)
+    row("one-home", victim, idle, before, after, *(longest_gap(calls[site], death) if site in calls else "" for site in SITES))
 
 
 def measure_registers(trips: list[list[float]], victims: list[int]) -> None:
@@ -199,8 +209,9 @@ def main() -> int:
     trips = MATRICES[options.sites]
     if kinds := [kind for kind in options.kinds if kind != "registers"]:
         print(f"The mean of the bounds is {statistics.mean(bound(trips, site) for site in SITES):.1f} while all live.\n")
-        row("", "killed", "the survivors' medians above their bounds, mean", "the same after the death", *(f"gap at site {site}" for site in SITES))
-        row(*["---"] * 9)
+        row("", "killed", "idle CPU, %", "the survivors' medians above their bounds, mean", "the same after the death",
+            *(f"gap at site {site}" for site in SITES))
+        row(*["---"] * 10)
         for kind in kinds:
             for victim in options.kill:
                 if kind == "one-home":

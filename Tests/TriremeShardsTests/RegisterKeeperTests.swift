@@ -76,7 +76,36 @@ import TriremeShards
         calls.learn(stale)
         RegisterScan(RegisterProposer(calls) { 0 }) { found = try? $0.get() }.gather(from: [0, 1])
         while let (request, hosts) = requests.popLast() { calls.receive(all[hosts[0]].reply(to: request, now: 0)) }
-        #expect(found?.values == [:])
+        #expect(found?.values == [:] && found?.highestToken == 9)
+    }
+
+    @Test func aGathererThatWasOvertakenInstallsNothing() {
+        let names = (0..<2).map { Keeper(host: $0, number: 7) }
+        var (keeper, own, other) = (RegisterKeeper(names[0]), RegisterKeepers(), RegisterKeepers())
+        own.beginGathering(at: names[0], above: 5)
+        other.beginGathering(at: names[1], above: 5)
+        for keepers in [own, other] { keeper.adopt(keepers) }
+        let isInstalled = keeper.install(RegisterContents(), epoch: own.epoch)
+        #expect(!isInstalled && keeper.isEmpty)
+    }
+
+    /// That release began with low epochs again after a lost directory.
+    @Test func theRecordsOfRelease070AreRead() throws {
+        typealias Stored = (
+            lineage: UInt64, epoch: UInt64, [Keeper], [Keeper], oldestEpoch: UInt64, absentToken: UInt64
+        )
+        let me = Keeper(host: 0, number: 7)
+        func gathering(lineage: UInt64, epoch: UInt64, of name: UInt8) throws -> [RegisterKeeper.Record] {
+            var (keeper, contents) = (RegisterKeeper(me), RegisterContents())
+            contents.values[[name]] = [1]
+            for stored: Stored in [(lineage, epoch, [], [me], 0, 0), (lineage, epoch + 1, [me], [], epoch, 0)] {
+                keeper.adopt(try Wire<RegisterKeepers>().decode(Wire<Stored>().encode(stored)))
+                keeper.install(contents, epoch: epoch)
+            }
+            return keeper.takeRecords()
+        }
+        let records = try gathering(lineage: 11, epoch: 49, of: 1) + gathering(lineage: 12, epoch: 3, of: 2)
+        #expect(RegisterKeeper(me, records: records).contents.values == [[2]: [1]])
     }
 
     private func directory(hosts: Int) -> Directory {

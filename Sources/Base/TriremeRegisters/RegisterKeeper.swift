@@ -46,19 +46,23 @@ package struct RegisterKeeper: Sendable {
 
     /// Takes what the host's directory says.
     package mutating func adopt(_ newer: RegisterKeepers) {
-        if newer.epoch > keepers.epoch { change(.keepers(newer)) }
+        if newer.epoch > keepers.epoch { change(.keepers(newer.keepingSweeps(of: keepers))) }
     }
 
-    /// Takes what a gathering has found, or in epoch 0 what a backup has. It does nothing once a later epoch is known.
-    package mutating func install(_ contents: RegisterContents, epoch: UInt64) {
-        guard epoch == keepers.epoch, keepers.isGathering else { return }
+    /// Takes what a gathering has found, or in epoch 0 what a backup has. Returns false once a later epoch is known.
+    @discardableResult package mutating func install(_ contents: RegisterContents, epoch: UInt64) -> Bool {
+        guard epoch == keepers.epoch, keepers.isGathering else { return false }
         // The tombstone without a name keeps the token where there is no register.
         for name in [[]] + contents.values.keys {
-            var acceptor = Acceptor()
             let state = RegisterState(contents.values[name], token: contents.highestToken)
-            _ = acceptor.accept(RegisterBallot(epoch: epoch, round: 0, salt: 0), state)
-            change(.register(name, acceptor))
+            change(.register(name, Self.acceptor(holding: state, epoch: epoch)))
         }
+        return true
+    }
+    private static func acceptor(holding state: RegisterState, epoch: UInt64) -> Acceptor {
+        var acceptor = Acceptor()
+        _ = acceptor.accept(RegisterBallot(epoch: epoch, round: 0, salt: 0), state)
+        return acceptor
     }
 
     /// - Parameter now: microseconds of a monotonic clock.
@@ -76,6 +80,9 @@ package struct RegisterKeeper: Sendable {
         defer { if acceptor != acceptors[name] ?? Acceptor() { change(.register(name, acceptor)) } }
         switch request.question {
         case .query: return .vote(acceptor.vote)
+        case .list(withValues: true) where request.keepers.oldestEpoch < keepers.oldestEpoch:
+            return .sweptPage(
+                page(from: name, withValues: true), oldestEpoch: keepers.oldestEpoch, absentToken: keepers.absentToken)
         case .list(let withValues): return .page(page(from: name, withValues: withValues))
         case .prepare(let ballot, let ticket, let hold):
             let isLater = claims[name].map { now < $0.until && ($0.ticket, $0.salt) < (ticket, ballot.salt) }
@@ -111,7 +118,7 @@ package struct RegisterKeeper: Sendable {
                 return RegisterPage.Entry(name: name, ballot: vote.ballot, token: vote.value.token, value: value)
             }
         }
-        return RegisterPage(entries: entries, next: names.dropFirst(count).first, oldestEpoch: keepers.oldestEpoch)
+        return RegisterPage(entries: entries, next: names.dropFirst(count).first)
     }
 
     private mutating func change(_ record: Record) {
@@ -120,8 +127,11 @@ package struct RegisterKeeper: Sendable {
     }
     private mutating func apply(_ record: Record) {
         switch record {
-        case .keepers(var newer):
-            newer.keepSweeps(of: keepers)
+        case .keepers(let newer):
+            // Release 0.7.0 counted epochs from the start again after a lost directory. Its earlier votes rank below all later ones.
+            if newer.epoch <= keepers.epoch {
+                acceptors = acceptors.compactMapValues { $0.vote.map { Self.acceptor(holding: $0.value, epoch: 0) } }
+            }
             (keepers, claims) = (newer, [:])
             // The epoch refuses all that the promises without a vote have refused.
             acceptors = acceptors.filter { $1.vote.map { $0.ballot.epoch >= newer.oldestEpoch } == true }

@@ -5,6 +5,8 @@ package struct RegisterKeepers: Sendable, Equatable {
     /// A gathering skips so many epochs, which a lost directory may have used.
     private static let skippedEpochs: UInt64 = 1 << 20
 
+    /// Only release 0.7.0 reads it. Files and messages keep its place, and its value passes through unchanged.
+    private var lineage: UInt64 = 0
     /// It rises with each change of this value.
     package private(set) var epoch: UInt64 = 0
     /// Empty while one host gathers the registers: before their first use, and in a recovery.
@@ -41,7 +43,8 @@ package struct RegisterKeepers: Sendable, Equatable {
     ///
     /// - Parameter floor: the wall clock in microseconds, or a higher epoch that a host has.
     package mutating func beginGathering(at host: Keeper, above floor: UInt64) {
-        (present, next, epoch) = ([], [host], max(epoch, floor) + Self.skippedEpochs)
+        // Two hosts that recover from the same directory get different epochs, whatever their clocks say.
+        (present, next, epoch) = ([], [host], max(epoch, floor) + Self.skippedEpochs + UInt64(host.host) << 8)
     }
     /// Call it only while the epoch of that sweep or gathering is still in force ◆.
     package mutating func finish(highestToken: UInt64) {
@@ -50,7 +53,10 @@ package struct RegisterKeepers: Sendable, Equatable {
         absentToken = max(absentToken, highestToken)
     }
     /// A recovery may go on from a directory that has missed sweeps. What those have voided stays void ◆.
-    mutating func keepSweeps(of former: Self) {
-        (oldestEpoch, absentToken) = (max(oldestEpoch, former.oldestEpoch), max(absentToken, former.absentToken))
+    func keepingSweeps(of former: Self) -> Self {
+        var kept = self
+        kept.oldestEpoch = max(oldestEpoch, former.oldestEpoch)
+        kept.absentToken = max(absentToken, former.absentToken)
+        return kept
     }
 }

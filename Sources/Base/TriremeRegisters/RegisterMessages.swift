@@ -83,6 +83,8 @@ package struct RegisterReply: Sendable {
         case busy
         case page(RegisterPage)
         case newer(RegisterKeepers)
+        /// For a gatherer whose directory has missed a sweep, with what that sweep has left behind.
+        case sweptPage(RegisterPage, oldestEpoch: UInt64, absentToken: UInt64)
     }
     let sender: Keeper
     let call: UInt64
@@ -101,8 +103,6 @@ struct RegisterPage: Sendable {
     let entries: [Entry]
     /// Where the next page begins; `nil` after the last one.
     let next: RegisterName?
-    /// Of the newest sweep that this keeper knows to be finished.
-    let oldestEpoch: UInt64
 }
 
 /// All registers, as a backup has them and a recovery finds them. Its fields never change.

@@ -75,13 +75,21 @@ package final class RegisterScan {
             failure: TriremeError(.unavailable, "host \(host) does not list its registers: check its disk, or stop it"))
         calls.begin(id) { [self] in
             calls.ask(.list(withValues: true), for: id, at: [host]) { [self] _, answer in
-                guard case .page(let page) = answer else { return }
+                let page: RegisterPage
+                switch answer {
+                case .page(let listed): page = listed
+                case .sweptPage(let listed, let swept, let absentToken):
+                    (page, oldestEpoch) = (listed, max(oldestEpoch, swept))
+                    contents.highestToken = max(contents.highestToken, absentToken)
+                default: return
+                }
                 calls.close(id)
                 for entry in page.entries {
                     contents.highestToken = max(contents.highestToken, entry.token)
-                    if newest[entry.name].map({ $0.ballot < entry.ballot }) != false { newest[entry.name] = entry }
+                    if newest[entry.name].map({ ($0.ballot, $0.token) < (entry.ballot, entry.token) }) != false {
+                        newest[entry.name] = entry
+                    }
                 }
-                oldestEpoch = max(oldestEpoch, page.oldestEpoch)
                 if let next = page.next { return gather(from: next, at: host) }
                 pending -= 1
                 guard pending == 0 else { return }

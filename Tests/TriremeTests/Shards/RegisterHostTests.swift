@@ -85,6 +85,30 @@ extension ShardHostTests {
             #expect(try await hosts[2].registers.read("x", timeout: long) == nil)
         }
 
+        /// The directory of host 2 wins, and host 1 has the higher epoch.
+        @Test func afterTwoRecoveriesNoSideAnswersUntilTheNextOne() async throws {
+            let cluster = try Hosts(3, shards: [[0], [1], [2]])
+            var hosts = try await cluster.startAll()
+            for host in hosts { _ = try await host.registers.read("a", timeout: long) }
+            for host in hosts { host.stop() }
+            for host in [2, 1] {
+                hosts[host] = try await cluster.start(host)
+                try await hosts[host].recoverDirectory()
+                _ = try await hosts[host].registers.compareAndSet("a", token: nil, to: [UInt8(host)], timeout: long)
+                guard host == 2 else { break }
+                hosts[host].stop()
+                // Epochs run about a second ahead of the clock.
+                try await Task.sleep(for: .seconds(1.2))
+            }
+            hosts[2] = try await cluster.start(2)
+            try await eventually { [host = hosts[2]] in
+                await thrown { try await host.registers.read("a", timeout: .milliseconds(200)) }?.message.contains(
+                    "start every host") == true
+            }
+            try await hosts[2].recoverDirectory()
+            for host in hosts[1...] { try await eventually { (try? await host.registers.read("a"))?.value == [1] } }
+        }
+
         @Test func registersOutliveAllTheirKeepers() async throws {
             let cluster = try Hosts(3, shards: [[0], [1], [2]])
             var hosts = try await cluster.startAll()

@@ -58,9 +58,13 @@ package struct Directory: Sendable, Equatable {
         package var removals: [Int: Removal] = [:]
         package var moves: [Move] = []
         /// `nil` until the cluster uses registers. From then on an earlier release cannot read the directory, so it cannot drop this ◆.
-        package var registers: RegisterKeepers?
+        package var registers: RegisterKeepers? {
+            didSet { if registers != oldValue { hasOwnRegisterEpochs = true } }
+        }
+        /// Release 0.7.0 takes the directory's version for the registers' epoch. This field keeps it from reading any other epoch.
+        private var hasOwnRegisterEpochs: Bool?
 
-        package static var edits: [TypeEdit] { [.added("registers")] }
+        package static var edits: [TypeEdit] { [.added("registers"), .added("hasOwnRegisterEpochs")] }
     }
 
     /// Only its hosts and shards count.

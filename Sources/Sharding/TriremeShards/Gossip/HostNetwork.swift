@@ -158,9 +158,13 @@ package final class HostNetwork: Sendable {
     }
 
     /// Asks those of the hosts that may be alive, side by side. A host of an earlier release is silent on a topic that it lacks.
-    func ask(all hosts: [Int], _ topic: Topic, _ bytes: [UInt8], timeout: Duration) async -> [Int: [UInt8]] {
+    ///
+    /// - Parameter includesDead: also asks those that the gossip takes for dead, since they may just have started.
+    func ask(all hosts: [Int], _ topic: Topic, _ bytes: [UInt8], timeout: Duration, includesDead: Bool = false) async
+        -> [Int: [UInt8]]
+    {
         await withTaskGroup(of: (Int, [UInt8]?).self) { group in
-            for host in hosts where health(of: host) != .dead {
+            for host in hosts where includesDead || health(of: host) != .dead {
                 group.addTask { (host, await self.ask(host, topic, bytes, timeout: timeout)) }
             }
             return await group.reduce(into: [:]) { $0[$1.0] = $1.1 }

@@ -14,6 +14,7 @@ struct RegisterDuty: Sendable {
         guard let keepers = directory.records.registers else {
             return node.isWanted.load(ordering: .relaxed) || !node.store.summary.isEmpty || node.store.summary.wasSetUp
         }
+        if node.hasLostItsKeepers, !keepers.isGathering { return true }
         guard !keepers.next.isEmpty else {
             return node.store.summary.crowdedEpoch == keepers.epoch && keepers.present.contains(node.me)
         }
@@ -39,8 +40,12 @@ struct RegisterDuty: Sendable {
         let (known, me, hosts) = (directory.records.registers, node.me, living(in: directory))
         if known?.isFirstGathering != false { try checkRestoredHosts(areAmong: hosts, in: directory) }
         // ◆ Nobody knows who kept the registers of a lost directory. So only the operator can say that enough hosts run.
-        if known == nil, try await survey(hosts) {
+        if known == nil, try await survey(running(in: directory)) {
             return try await change(nil) { next, _ in next = .awaitingRecovery }
+        }
+        // Two directories have given tokens. All hosts stop answering, since the recovery will void what one side decides meanwhile.
+        if known?.isGathering == false, node.hasLostItsKeepers {
+            return try await change(known) { next, _ in next = .awaitingRecovery }
         }
         guard let keepers = known, !keepers.isGathering || keepers.next == [me] else {
             return try await change(known) { next, _ in next.beginGathering(at: me, above: RegisterNode.wallClock()) }
@@ -48,8 +53,9 @@ struct RegisterDuty: Sendable {
         guard !keepers.next.isEmpty else {
             return try await change(keepers) { next, _ in next.beginSweep(to: keepers.present) }
         }
+        let donors = keepers.isGathering && !keepers.isFirstGathering ? await running(in: directory) : hosts
         var found = try await node.scan(keepers) {
-            keepers.isGathering ? $0.gather(from: hosts) : $0.read(isSweep: true)
+            keepers.isGathering ? $0.gather(from: donors) : $0.read(isSweep: true)
         }
         // ◆ The scan has followed a higher epoch, which may be that of another directory. So a sweep has copied nothing.
         if case let newest = try await node.newestEpoch(), newest > keepers.epoch {
@@ -63,7 +69,10 @@ struct RegisterDuty: Sendable {
         }
         if keepers.isGathering {
             found.raiseTokens(wallClock: RegisterNode.wallClock())
-            try await node.store.withKeeper { [found] in $0.install(found, epoch: keepers.epoch) }
+            // Another gatherer may have overtaken this one. To finish would void the votes that nobody has copied yet.
+            guard try await node.store.withKeeper({ [found] in $0.install(found, epoch: keepers.epoch) }) else {
+                return
+            }
         }
         try await change(keepers) { next, directory in
             // With nothing to copy, the registers need not begin with a single keeper.
@@ -78,6 +87,14 @@ struct RegisterDuty: Sendable {
         }.map(\.key)
     }
 
+    /// A recovery voids the votes of every host that it does not ask. So it also asks those that the gossip has not noticed yet.
+    private func running(in directory: Directory) async -> [Int] {
+        let living = living(in: directory)
+        let others = directory.records.hosts.keys.filter { !living.contains($0) }
+        let answers = await base.network.ask(all: others, .registers, [], timeout: .seconds(1), includesDead: true)
+        return living + answers.filter { $1 != RegisterNode.Fitness.fit }.keys
+    }
+
     /// ◆ A restore gives the registers only to hosts with shards, and the first gathering must not miss them all.
     private func checkRestoredHosts(areAmong hosts: [Int], in directory: Directory) throws(TriremeError) {
         let owners = Set(directory.layout.shards.flatMap(\.members).map(\.host))
@@ -88,14 +105,14 @@ struct RegisterDuty: Sendable {
 
     /// Returns whether a host has the registers of another directory. It throws for an earlier release, which cannot read a directory with registers.
     private func survey(_ hosts: [Int]) async throws(TriremeError) -> Bool {
-        let answers = await base.network.ask(all: hosts, .registers, [], timeout: .seconds(2))
-        let unfit = hosts.filter { answers[$0] == nil || answers[$0] == RegisterNode.Fitness.keepsWayBack }.sorted()
+        let answers = await base.network.ask(all: hosts, .registers, [], timeout: .seconds(2), includesDead: true)
+        let unfit = hosts.filter { [nil, [], RegisterNode.Fitness.keepsWayBack].contains(answers[$0]) }.sorted()
         guard !unfit.isEmpty else { return answers.values.contains(RegisterNode.Fitness.hasRegisters) }
         let list = Configuration.list("host", unfit)
         throw TriremeError(
             .unavailable,
-            answers[unfit[0]] == nil
-                ? "they need release 0.7.0 or a later one on every host that runs: upgrade or stop \(list)"
+            answers[unfit[0]] != RegisterNode.Fitness.keepsWayBack
+                ? "they need release 0.8.0 or a later one on every host that runs: upgrade or stop \(list)"
                 : "they end the way back to earlier releases, and level keeps that open: take it out of the cluster file of \(list)"
         )
     }
@@ -158,7 +175,8 @@ struct RegisterDuty: Sendable {
             return try await node.store.withKeeper { $0.isEmpty ? nil : $0.contents }
         }
         do { return try await node.scan(keepers) { $0.read(isSweep: false) } } catch {
-            guard allowsStale, keepers.present.contains(node.me) else { throw error }
+            let hasVotes = keepers.isGathering ? !node.store.summary.isEmpty : keepers.present.contains(node.me)
+            guard allowsStale, hasVotes else { throw error }
             return try await node.store.withKeeper { $0.contents }
         }
     }

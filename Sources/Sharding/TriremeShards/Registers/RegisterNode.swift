@@ -10,11 +10,11 @@ final class RegisterNode: @unchecked Sendable {
         case request(RegisterRequest)
         case reply(RegisterReply)
     }
-    /// A host's answer to an empty message, which asks whether it may use registers.
+    /// A host's answer to an empty message, which asks whether it may use registers. Release 0.7.0 gives an empty one.
     enum Fitness {
-        static let fit: [UInt8] = []
         static let keepsWayBack: [UInt8] = [1]
         static let hasRegisters: [UInt8] = [2]
+        static let fit: [UInt8] = [3]
     }
     /// Only the queue uses it.
     private final class Handle: @unchecked Sendable {
@@ -76,9 +76,15 @@ final class RegisterNode: @unchecked Sendable {
         guard let known = directory.directory, let keepers = known.records.registers, !keepers.isGathering else {
             return true
         }
-        guard !known.hasRemoved(host: me.host) else { return false }
+        guard !known.hasRemoved(host: me.host), !hasLostItsKeepers else { return false }
         return keepers.quorum.isMet(
             by: (keepers.present + keepers.next).filter { network.health(of: $0.host) != .dead })
+    }
+
+    /// Whether a directory with a lower epoch has replaced this host's own. Other hosts may then ask other keepers.
+    var hasLostItsKeepers: Bool {
+        let followed = newest.withLock { $0.epoch }
+        return directory.directory?.records.registers?.epoch ?? 0 < followed
     }
 
     func follow(_ directory: Directory) {
@@ -109,6 +115,12 @@ final class RegisterNode: @unchecked Sendable {
             throw TriremeError(.stopped, "host \(me.host) was removed from the cluster: use another one")
         }
         isWanted.store(true, ordering: .relaxed)
+        guard !hasLostItsKeepers else {
+            throw TriremeError(
+                .unavailable,
+                "another directory has replaced the one that named the registers' keepers, so nothing was changed: "
+                    + "start every host that is left, and run trireme host recover")
+        }
         do {
             return try await run { proposer, done in
                 guard proposer.calls.count < limit else {
