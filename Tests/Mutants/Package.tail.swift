@@ -1,7 +1,8 @@
 // Appended to the manifest of a mutated tree: only what the mutants need is built there.
 package.targets.append(
     .executableTarget(
-        name: "seeds", dependencies: ["TriremeSimulator"], path: "Tests/Mutants/Seeds", swiftSettings: settings))
+        name: "seeds", dependencies: ["TriremeExplorer", "TriremeSimulator"], path: "Tests/Mutants/Seeds",
+        swiftSettings: settings))
 package.targets.append(
     .executableTarget(
         name: "explorations", dependencies: ["TriremeExplorer"], path: "Tests/Mutants/Explorations",

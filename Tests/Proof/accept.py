@@ -26,6 +26,12 @@ class Verdict(NamedTuple):
     is_refused: bool
     checked_lines: int
 
+    @property
+    def command(self) -> str:
+        """It prints the run again."""
+        of_explorer = {"walks": f"trireme explore --steps --seed {self.seed}", "replay": "the replay"}
+        return of_explorer.get(self.mix, f"trireme simulate --steps --mix {self.mix} --seed {self.seed}")
+
 
 class Run:
     def __init__(self) -> None:
@@ -99,7 +105,7 @@ def main() -> str | None:
         for one in verdicts(sys.stdin):
             if one.is_refused:
                 refused += 1
-                print(f"trireme simulate --steps --mix {one.mix} --seed {one.seed}: {one.outcome}", flush=True)
+                print(f"{one.command}: {one.outcome}", flush=True)
             else:
                 runs[one.mix, one.outcome] += 1
                 lines[one.mix, one.outcome] += one.checked_lines

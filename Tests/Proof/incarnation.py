@@ -141,13 +141,17 @@ class Incarnation:
         (at, entry), log = vote, self._log
         term = self._cluster.term(at[0])
         self._take_part("cast")
+        # An open read may have begun again in an epoch that did not exist at its start, and before this vote.
+        for read in self._reads.values():
+            self._echo_itself(read)
         rule("cast", (slot, entry) in term.proposed_fast if at[1] == FAST else term.proposed.get(slot) == entry)
         rule("cast.promise", not log.has_closed(slot, at))
         rule("cast.once", log.entry(slot, at) is None)
         rule("cast.above_snapshot", slot > self._member.compacted)
         if missing := self._needs(slot, entry) - log.batches.keys():
-            # The code votes for a damaged batch whose header is whole, and reports the vote after the repair. The specification has no such batch.
-            rule("cast.possession", missing <= log.damaged)
+            # A member that is alone has nobody to repair a damaged batch from, and goes on without it.
+            quorums = self._cluster.quorums[self._epoch]
+            rule("cast.possession", missing <= log.damaged and quorums.q1.least == quorums.q2.least == [self._member.bit])
             raise Outside("a damaged disk has lost what was durable")
 
     def on_report(self, text: str, first: str, last: str) -> None:
@@ -183,6 +187,9 @@ class Incarnation:
         ballot, listed, self._listed = ballot_of(text), self._listed, {}
         self._take_part("answer")
         rule("answer.above_snapshot", int(first) > self._member.compacted)
+        # An answer may wait for the disk until its epoch is over. It then speaks of no slot of that epoch, and explains no proposal.
+        if ballot.epoch < self._epoch and int(first) > self._committed:
+            return
         votes = self._answer(ballot, int(first))
         for slot in votes.keys() | listed.keys():
             # A repeated answer may have votes of this very ballot. The owner has claimed those slots already.

@@ -22,7 +22,11 @@ READ_EARLY = READMITTED.replace("0.4 start", "0.4 start; 0.4 read 1 1") + f"""; 
 STANDS_FIRST = READMITTED.replace("0.4 readmitted; 0.4 echo 1 1", """0.5 open 1 3 2; 0.5 found batch 0 1 1; 0.5 found promise 1:2:1:0:0
     0.5 start; 0.5 commit 1 cut entries; 0.5 append 1 promise 1:3:1:0:0; 0.5 durable 1; 0.5 prepare 1:3:1:0:0""")
 RESTARTED = f"0.4 open 1 2 1; 0.4 found batch 0 1 1; 0.4 found vote 1 {FIRST} 1 cut; 0.4 start"
-ROTTEN = f"0.3 append 1 batch 0 1 1; 0.3 durable 1; 0.4 open 2 2 1 damaged; 0.4 start; 0.4 append 1 vote 1 {FIRST} 1 cut"
+REPAIRED = f"""0.3 append 1 batch 0 1 1; 0.3 durable 1; 0.4 open 2 2 1 damaged; 0.4 start
+    0.4 append 1 batch 0 1 1; 0.4 append 2 vote 1 {FIRST} 1 cut"""
+ALONE = f"""- run hand 1; - cluster 0 1 1 1; - entry 0 cut cut 0:1:1; 0.1 open 0 1 1; 0.1 start; 0.1 append 1 batch 0 1 1; 0.1 durable 1
+    0.2 open 0 2 1 damaged; 0.2 start; 0.2 append 1 promise {FIRST}; 0.2 durable 1
+    0.2 propose 1 {FIRST} 1 cut; 0.2 append 2 vote 1 {FIRST} 1 cut; - end"""
 ELECTED = f"""0.3 append 1 promise {SECOND}; 0.3 durable 1; 0.2 append 4 promise {SECOND}; 0.2 durable 4
     0.2 lists 1 {FIRST} 1 cut; 0.2 answer {SECOND} 1; 0.3 hears {SECOND} 1; 0.3 propose 1 {SECOND} 1 cut"""
 
@@ -51,16 +55,17 @@ class AcceptTests(unittest.TestCase):
             (STANDS_FIRST, "0.5 prepare 1:3:1", "0.5 prepare 1:2:1", "prepare.same_incarnation"),
             (READ_EARLY, "0.1 echo 1 1 1:2:1", "", "serve_read.executed"),
             (RESTARTED, "0.4 found batch 0 1 1", "", "crash"),
+            (REPAIRED, "0.4 append 1 batch 0 1 1", "", "cast.possession"),
             (ELECTED, f"{SECOND} 1 cut", f"{SECOND} 1 empty", "pick.slow_path"),
         ]:
             with self.subTest(rule):
                 self.assertEqual(outcome(whole(story)), ACCEPTED)
                 self.assertIn(f"breaks {rule}:", outcome(whole(story).replace(right, wrong)))
 
-    def test_only_a_damaged_disk_excuses_a_vote_for_a_batch_that_it_has_lost(self) -> None:
-        log = whole(ROTTEN)
+    def test_only_a_member_that_is_alone_may_vote_for_a_damaged_batch(self) -> None:
+        log = ALONE.replace("; ", "\n")
         self.assertIn("a damaged disk has lost", outcome(log))
-        for line in [" damaged", "0.3 append 1 batch 0 1 1", "0.3 durable 1"]:
+        for line in [" damaged", "0.1 append 1 batch 0 1 1", "0.1 durable 1"]:
             self.assertIn("breaks cast.possession:", outcome(log.replace(line, "")))
 
     def test_only_the_transfers_mix_may_lack_steps(self) -> None:

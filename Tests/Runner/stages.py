@@ -13,6 +13,9 @@ SMALL = "--traits Bench --scratch-path .build/bench"
 # Many fixed seeds of one mix. The regular stages keep the seeds that once failed, and ten of each mix.
 SWEEPS = "SeedsEndWell|distantSeeds|discordantSeeds|CircumstanceTests/eachIsMet|faultsMeetReplicasAtRest|LinkSetsOf"
 FOLLOWED = ".build/release/trireme simulate --steps --mix all --seeds {seeds} | Tests/Proof/accept.py"
+# Correct runs that are hard for the checker: a late answer of an ended epoch, a read through two epochs, a vote after a repair.
+ONCE_REFUSED = " ".join(f".build/release/trireme {run} --steps;" for run in (
+    "explore --seed 2212", "explore --seed 2331", "simulate --mix encrypted --seed 148", "simulate --mix wide --seed 225"))
 WITH_IO = "DirectReceiveTests|RingDeviceTests|SharedDatagramTests|NetworkTests|WindowTests|ReplicaTests|ReplicaLifeTests|SnapshotTests"
 
 
@@ -73,7 +76,7 @@ REGULAR: list[Stage] = [
     Stage("docs", "Tests/links-in-docs.py && Tests/names-in-docs.py && Tests/capabilities.py", Load.COMPUTES, ("build",)),
     Stage("bench-types", "Tests/small-bench-types", Load.COMPUTES, ("build",)),
     Stage("proof", f"Tests/Proof/prove.py; Tests/Proof/sentences.py; python3 -m unittest discover -s Tests/Proof; {FOLLOWED.format(seeds=2)}; "
-          ".build/release/trireme simulate --steps --mix wide --seed 225 | Tests/Proof/accept.py", Load.COMPUTES, ("build",)),
+          f"{{ {ONCE_REFUSED} }} | Tests/Proof/accept.py", Load.COMPUTES, ("build",)),
     Stage("seeds", ".build/release/trireme simulate --mix all --seed 201 --seeds 10", Load.COMPUTES, ("build",)),
 ]
 
@@ -102,6 +105,7 @@ LONG: list[Stage] = [
     slow("more-seeds", "make simulate SEEDS=50"),
     slow("proof-rules", "Tests/Proof/prove.py --rules; Tests/Proof/search.py readmission; Tests/Proof/search.py progress"),
     slow("followed-seeds", FOLLOWED.format(seeds=1000), "build"),
+    slow("followed-walks", ".build/release/trireme explore --steps --walks 3000 | Tests/Proof/accept.py", "build"),
     slow("refused-mutants", "Tests/Mutants/run --steps"),
     slow("examples", "make embedding-test", "build"),
     slow("small-bench", "Tests/EndToEnd/small-bench.sh"),

@@ -3,11 +3,13 @@ import TriremeCore
 
 enum Founding {
     /// Nodes as they are then. What they told each other meanwhile is lost.
-    static func nodes(_ bounds: Bounds, _ vocabulary: Vocabulary) -> [Node] {
+    static func nodes(_ bounds: Bounds, _ vocabulary: Vocabulary, steps: PathSteps? = nil) -> [Node] {
         let all = (0..<bounds.members).map { Node(ReplicaID($0), bounds, vocabulary) }
         let nodes = all.prefix(bounds.founders)
         var messages: [MessageID] = []
+        for node in all { node.pathSteps = steps }
         for node in nodes {
+            steps?.noteStart(of: node)
             node.finishTurn(node.whatIsTold)
             messages += node.sent
         }

@@ -26,6 +26,10 @@ struct WalkOptions: ParsableArguments {
         if let jobs, !(1...256).contains(jobs) { throw ValidationError("--jobs is \(jobs); 1 to 256 are possible") }
     }
 
+    func printSteps() {
+        for walk in 0..<UInt64(walks ?? 1) { PathSteps.writeWalk(seed: (seed ?? 1) &+ walk) { print($0) } }
+    }
+
     /// Returns the exit code: 1 where a walk found a violation.
     func run(json: Bool) -> Int32 {
         let search = WalkSearch.run(

@@ -81,6 +81,8 @@ struct Explore: ParsableCommand {
     var replay: String?
     @Flag(help: "Print JSON.")
     var json = false
+    @Flag(help: "With --walks or --replay: print only the steps, for the check against the specification.")
+    var steps: Bool = false
 
     func validate() throws {
         if let states, states < 1 { throw ValidationError("--states is \(states); 1 or more are needed") }
@@ -89,6 +91,10 @@ struct Explore: ParsableCommand {
         }
         guard replay == nil || after.isEmpty else {
             throw ValidationError("--replay follows a whole path: leave --after out")
+        }
+        if steps, json || walks.seconds != nil || !walks.areAsked && replay == nil {
+            throw ValidationError(
+                "--steps prints given paths: add --walks, --seed or --replay, and leave --seconds and --json out")
         }
         if walks.areAsked, replay != nil || !after.isEmpty || states != nil || hasBounds {
             throw ValidationError(
@@ -110,12 +116,14 @@ struct Explore: ParsableCommand {
     }
 
     func run() throws {
+        if walks.areAsked, steps { return walks.printSteps() }
         if walks.areAsked { throw ExitCode(walks.run(json: json)) }
         // Not in `validate`: that would hide a mistyped --walks.
         if walks.jobs != nil { throw ValidationError("--jobs is for random walks: add --walks or --seconds") }
         do {
             let bounds = try bounds()
             if let replay {
+                if steps { return try PathSteps.write(replay, bounds) { print($0) } }
                 throw ExitCode(try ExplorerCommand.replay(replay, bounds, write: { Terminal.say($0) }))
             }
             let explorer = Explorer(bounds)

@@ -1,6 +1,8 @@
 // Seeds of a mix, one after another: `seeds MIX FIRST COUNT [SKIPPED …]`. The seed stands on the last line before
 // a process that ends in its midst; a violation is printed and ends it with 1. With --steps it prints only the runs' steps.
+// `seeds walks FIRST COUNT` prints the steps of the explorer's walks.
 import Glibc
+import TriremeExplorer
 import TriremeSimulator
 
 /// Written at once: what comes next may be the end.
@@ -9,6 +11,13 @@ func say(_ line: String) {
 }
 
 let numbers = CommandLine.arguments.dropFirst().compactMap { UInt64($0) }
+if CommandLine.arguments.contains("walks"), numbers.count == 2 {
+    for seed in numbers[0]..<numbers[0] + numbers[1] {
+        PathSteps.writeWalk(seed: seed) { print($0) }
+        fflush(nil)
+    }
+    exit(0)
+}
 guard numbers.count >= 2, let mix = CommandLine.arguments.dropFirst().first.flatMap(Mix.init) else {
     say("seeds: a mix, the first seed and a count are needed, then seeds to skip")
     exit(64)

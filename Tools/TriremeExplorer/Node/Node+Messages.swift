@@ -1,5 +1,6 @@
 // What leaves a replica: the bodies are those of the wire.
 import TriremeCore
+import TriremeSimulator
 
 extension Node {
     private var others: MemberSet { others(than: id) }
@@ -17,6 +18,7 @@ extension Node {
         return others
     }
     private func send(_ message: Message) {
+        if let steps { message.body.withUnsafeBytes { steps.sent(message.kind, $0) } }
         let number = vocabulary.number(message)
         if !sent.contains(number) { sent.append(number) }
     }

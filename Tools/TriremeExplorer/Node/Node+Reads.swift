@@ -1,5 +1,6 @@
 // The reads of one process in a random walk, served by the production `ReadRounds` (PROTOCOL §11).
 import TriremeCore
+import TriremeSimulator
 
 /// What an incarnation keeps for reads. It is not part of a saved state, since exhaustive searches have no reads.
 struct Reader {
@@ -37,6 +38,7 @@ extension Node {
         guard bounds.hasReads, core.fatal == nil else { return }
         core.resumeStatuses(after: reader.statusCounter)
         if reader.rounds.ask(core) { reader.asks = true }
+        steps?.reviewed(reader.rounds, core: core)
         if reader.asks { core.note(.wantsEchoes) }
         while let read = reader.waiting.first, read.round <= reader.rounds.passed {
             reader.waiting.removeFirst()

@@ -1,5 +1,6 @@
 // The state of a replica as bytes, and back.
 import TriremeCore
+import TriremeSimulator
 
 extension Node {
     /// Writes the state down. The bytes lie in ``page`` until the next call.
@@ -21,8 +22,9 @@ extension Node {
     }
     /// Forgets what a state leaves out: what time it is.
     func reload() {
-        let state = Array(save())
+        let (state, counted) = (Array(save()), core.durable)
         state.withUnsafeBufferPointer { load($0) }
+        steps?.earlierRecords += counted - core.durable
     }
 
     private func walk(_ w: inout StateWalk) {

@@ -1,16 +1,27 @@
 // What an engine does in a turn, without its limits: effects are carried out, what became durable leaves, a status goes out.
 import TriremeCore
+import TriremeSimulator
 
 extension Node {
     /// Each sequencer's clock shows another time in each ballot, so that no two of them propose equal entries by chance.
     var wallClock: UInt64 { 1_000 + UInt64(core.election.currentBallot.round) * 16 + UInt64(id.rawValue) }
+
+    func step(_ event: Event) {
+        core.step(event, into: &effects)
+        steps?.stepped(event, effects: effects, from: 0, core: core)
+    }
+    /// For what the core has done without an event.
+    func carryOutOwnStep() {
+        steps?.stepped(nil, effects: effects, from: 0, core: core)
+        carryOut()
+    }
 
     func receive(_ message: Message) {
         if let batch = message.batch { return receive(batch) }
         if message.kind == .snapshotOffer { return install(message) }
         reader.echoes = message.asksForEchoes
         message.body.withUnsafeBytes {
-            core.step(.message(message.kind, from: message.from, body: $0), into: &effects)
+            step(.message(message.kind, from: message.from, body: $0))
         }
         carryOut()
     }
@@ -18,17 +29,17 @@ extension Node {
     /// The log is durable one record further.
     func advance() {
         durable += 1
-        core.step(.durable(core.durable + 1), into: &effects)
+        step(.durable(core.durable + 1))
         settle()
         carryOut()
     }
 
     /// Time passes, and nothing else happens meanwhile.
     func pass(_ nanoseconds: UInt64) {
-        core.step(.tick(now: core.now + nanoseconds, wallClock: wallClock), into: &effects)
+        step(.tick(now: core.now + nanoseconds, wallClock: wallClock))
         carryOut()
         core.endTurn(into: &effects)
-        carryOut()
+        carryOutOwnStep()
         // The same moment as before, as for everybody else.
         reload()
     }
@@ -82,14 +93,14 @@ extension Node {
             rounds += 1
             precondition(rounds < 64, "a replica that finds no rest")
             let before = activity
-            core.step(.tick(now: core.now, wallClock: wallClock), into: &effects)
+            step(.tick(now: core.now, wallClock: wallClock))
             carryOut()
             core.endTurn(into: &effects)
-            carryOut()
+            carryOutOwnStep()
             // A sequencer gives its slots away as soon as it has nothing else to propose.
             if idle == 1, bounds.rounds.ordering(id) == .rotating {
                 core.rotate(among: core.membership.acceptors, isScheduled: false, into: &effects)
-                carryOut()
+                carryOutOwnStep()
             }
             execute()
             writeSuperblock()
@@ -112,7 +123,7 @@ extension Node {
         lost.removeAll(where: void.contains)
         if frozenCountsThrough == .max { frozenCountsThrough = held }
         isForgetful = false
-        core.step(.readmitted, into: &effects)
+        step(.readmitted)
         carryOut()
     }
 
@@ -144,7 +155,7 @@ extension Node {
                 return
             }
             let slot = core.executor.slot
-            while core.executor.slot == slot, core.nextExecution() != nil {}
+            while core.executor.slot == slot, let next = core.nextExecution() { steps?.executes(next) }
         }
     }
 
@@ -179,7 +190,7 @@ extension Node {
     func takeSnapshot() {
         let (slot, cut) = (core.executor.slot, core.executor.cut)
         (snapshotSlot, snapshotEntry) = (slot, vocabulary.number(Entry(cut)))
-        core.step(.snapshotDurable(slot: slot, cut: cut), into: &effects)
+        step(.snapshotDurable(slot: slot, cut: cut))
         carryOut()
         let name = SnapshotName(origin: id, generation: generation, slot: slot)
         send(SnapshotOffer(name: name, lengthBytes: 0, blockBytes: 0, checksum: 0, cut: cut))
@@ -190,7 +201,7 @@ extension Node {
             offer.name.slot > core.executor.slot
         else { return }
         (snapshotSlot, snapshotEntry) = (offer.name.slot, vocabulary.number(Entry(offer.cut)))
-        core.step(.snapshotInstalled(slot: offer.name.slot, cut: offer.cut), into: &effects)
+        step(.snapshotInstalled(slot: offer.name.slot, cut: offer.cut))
         carryOut()
     }
 
@@ -213,7 +224,7 @@ extension Node {
     }
     private func take(_ batch: BatchDescriptor) {
         append(.batch(batch))
-        core.step(.appended(batch), into: &effects)
+        step(.appended(batch))
         carryOut()
     }
 

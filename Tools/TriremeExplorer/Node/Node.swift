@@ -1,6 +1,7 @@
 // One replica of an exploration: the production core, and around it what an engine is to it: a log that loses what is not durable,
 // and the gate for what must be durable first.
 import TriremeCore
+import TriremeSimulator
 
 /// A message that waits for the log.
 struct Gated: Equatable {
@@ -43,6 +44,9 @@ final class Node {
     /// Batches sealed in the present generation.
     var sealed: UInt64 = 0
     var reader = Reader()
+    /// Only in a replay that writes its steps for the check against the specification.
+    var pathSteps: PathSteps?
+    var steps: ProcessSteps?
 
     /// What the last choice brought about.
     var sent: [MessageID] = []
@@ -112,6 +116,7 @@ final class Node {
         if isForgetful { core.becomeForgetful() }
         core.note(.mayAskForReadmission(hasLostDisk))
         core.finishRecovery(generation: generation)
+        pathSteps?.noteStart(of: self)
     }
 
     /// What may still count once this disk is gone.
@@ -127,6 +132,7 @@ final class Node {
     /// - Parameter goesOn: whether this process stays as a frozen one. If not, the next machine answers for its votes.
     func successor(file: JoinFile, since: Generation, goesOn: Bool) -> Node {
         let next = Node(id, bounds, vocabulary, file: file)
+        next.pathSteps = pathSteps
         next.joinedAs = max(joinedAs, since.epoch) + 1
         next.frozenCountsThrough = goesOn ? .max : frozenCountsThrough
         if !goesOn { (next.lost, next.void) = (countingVotes, void) }
@@ -143,6 +149,7 @@ final class Node {
     private func startEmpty() {
         (log, durable, snapshotSlot, snapshotEntry) = ([], 0, 0, 0)
         (isForgetful, hasLostDisk) = (true, true)
+        pathSteps?.noteEmptyDisk(of: id)
         start()
     }
 
@@ -167,21 +174,21 @@ final class Node {
         case .change(let change):
             let shape = core.epochs.current.shape(founders: bounds.founders)
             guard let request = change.request(in: shape, quorums: core.membership.quorums) else { break }
-            core.step(.reshape(request), into: &effects)
+            step(.reshape(request))
             carryOut()
         case .snapshot: takeSnapshot()
         case .eviction:
-            core.step(.change(SeatChange(next)), into: &effects)
+            step(.change(SeatChange(next)))
             carryOut()
         case .replacement:
             // One that has forgotten nothing moves, so that a new epoch begins all the same.
             let hasForgotten = core.status(of: next).pointee.flags.contains(.hasForgotten)
             let address = hasForgotten ? 0 : core.epochs.current.epoch
-            core.step(.change(SeatChange(next, address: address, keepsData: !hasForgotten)), into: &effects)
+            step(.change(SeatChange(next, address: address, keepsData: !hasForgotten)))
             carryOut()
         case .candidacy:
             core.takeBallot(into: &effects)
-            carryOut()
+            carryOutOwnStep()
         case .batch: seal()
         // The replay has admitted it, since only the replay knows what is decided elsewhere.
         case .read: break

@@ -34,11 +34,11 @@ package final class Replay {
     package convenience init(_ bounds: Bounds) { self.init(bounds, Vocabulary(members: bounds.members)) }
 
     /// With the numbers of an exploration.
-    init(_ bounds: Bounds, _ vocabulary: Vocabulary, narrates: Bool = true) {
+    init(_ bounds: Bounds, _ vocabulary: Vocabulary, narrates: Bool = true, steps: PathSteps? = nil) {
         self.bounds = bounds
         self.vocabulary = vocabulary
         self.narrates = narrates
-        nodes = Founding.nodes(bounds, vocabulary) + Array(repeating: nil, count: bounds.members)
+        nodes = Founding.nodes(bounds, vocabulary, steps: steps) + Array(repeating: nil, count: bounds.members)
         judge = Judge(bounds, vocabulary: vocabulary)
         left = bounds.budget
     }
@@ -142,7 +142,7 @@ package final class Replay {
     private func copy(_ node: Node) -> Node {
         let copy = Node(node.id, bounds, vocabulary, file: node.file)
         copy.load(node.save())
-        copy.reader = node.reader
+        (copy.reader, copy.steps) = (node.reader, node.steps)
         return copy
     }
 

@@ -251,7 +251,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if damage.count > 0, damage.awaits(batch) {
             let isAppended = damage.append(
                 batch, buffer: buffer, pool: pool, now: now, core: &core, log: &log, tally: &tally)
-            if !isAppended { giveBack(buffer) }
+            if isAppended { outbox.observer?.repaired(batch, core: core) } else { giveBack(buffer) }
             return
         }
         let mine = batch.lane == settings.core.me && batch.generation == settings.generation

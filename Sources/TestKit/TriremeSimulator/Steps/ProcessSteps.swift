@@ -11,6 +11,8 @@ package final class ProcessSteps: CoreObserver {
     private let setting: String
     /// What the start has read. A start that fails writes nothing.
     private var found: [String] = []
+    /// The explorer lets a core count its records from 0 again. So many came before that.
+    package var earlierRecords: LogIndex = 0
     private var commitIndex: UInt64 = 0
     /// An answer to a prepare has arrived when all its parts have.
     private var heardParts: [String: Set<Int>] = [:]
@@ -21,7 +23,7 @@ package final class ProcessSteps: CoreObserver {
     private var fastPath: (ballot: Ballot, from: UInt64) = (.none, 0)
     private var statusCounter: UInt64 = 0
 
-    init(of member: ReplicaID, setting: String, log: StepLog) {
+    package init(of member: ReplicaID, setting: String, log: StepLog) {
         (name, self.member, self.setting, self.log) = (log.nameNextProcess(), member, setting, log)
     }
 
@@ -29,11 +31,18 @@ package final class ProcessSteps: CoreObserver {
 
     package func read(_ event: RecoveryEvent) {
         switch event {
-        case .batch(let batch, _, _): found.append(text(batch))
-        case .item(let item): if let record = text(item) { found.append(record) }
+        case .batch(let batch, _, _): read(batch)
+        case .item(let item): read(item)
         case .snapshot, .damagedBatch: break
         }
     }
+    package func read(_ batch: BatchDescriptor) { found.append(text(batch)) }
+    package func read(_ item: LogItem) { if let record = text(item) { found.append(record) } }
+
+    package func repaired(_ batch: BatchDescriptor, core: borrowing ReplicaCore) {
+        append(text(batch), at: core.appended)
+    }
+    private func append(_ record: String, at index: LogIndex) { write("append \(earlierRecords + index) \(record)") }
 
     package func started(as generation: Generation, core: borrowing ReplicaCore) {
         log.readers.remove(member)
@@ -47,8 +56,8 @@ package final class ProcessSteps: CoreObserver {
     package func stepped(_ event: Event?, effects: borrowing Effects, from first: Int, core: borrowing ReplicaCore) {
         var source = "votes"
         switch event {
-        case .appended(let batch), .appendedLone(let batch, _): write("append \(core.appended) \(text(batch))")
-        case .durable(let index): write("durable \(index)")
+        case .appended(let batch), .appendedLone(let batch, _): append(text(batch), at: core.appended)
+        case .durable(let index): write("durable \(earlierRecords + index)")
         case .snapshotDurable(let slot, let cut): write("snapshot \(slot)\(StepLog.text(cut))")
         case .snapshotInstalled(let slot, let cut, _): install(slot, cut)
         case .readmitted where !core.recalling.mayHaveLostVows: write("readmitted")
@@ -68,7 +77,7 @@ package final class ProcessSteps: CoreObserver {
         for i in first..<effects.count {
             if let item = item(effects[i], core) {
                 index += 1
-                if let record = text(item) { write("append \(index) \(record)") }
+                if let record = text(item) { append(record, at: index) }
             } else if case .immediate(let message, _) = effects[i] {
                 write(message)
             }

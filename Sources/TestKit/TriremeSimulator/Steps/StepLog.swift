@@ -2,7 +2,7 @@
 import TriremeCore
 
 /// One cluster's part of the log. It numbers the processes, and defines each entry before the first line that names it.
-final class StepLog {
+package final class StepLog {
     private let cluster: Int
     let founding: Quorums
     private let sink: (String) -> Void
@@ -11,7 +11,7 @@ final class StepLog {
     /// The members with an open round of reads. Only the echoes for them are written.
     var readers: MemberSet = MemberSet()
 
-    init(cluster: Int, founding: Quorums, sink: @escaping (String) -> Void) {
+    package init(cluster: Int, founding: Quorums, sink: @escaping (String) -> Void) {
         (self.cluster, self.founding, self.sink) = (cluster, founding, sink)
         write("- cluster \(cluster) \(Self.text(founding))")
     }
