@@ -110,6 +110,19 @@ import TriremeByzantineSimulator
         #expect(!members[1].status.isReady)
     }
 
+    @Test func aClusterThatHasLostTooManyDisksSaysWhatToDo() async throws {
+        let firms = try Firms()
+        var members = try await firms.found(0..<3)
+        defer { for member in members { member.stop() } }
+        try await eventually { members[0].status.stableSlot > 0 }
+        members.removeLast().stop()
+        try FileManager.default.removeItem(atPath: firms.folder + "/2")
+        for id in 2...3 { members.append(try await firms.start(id, joins: true)) }
+        _ = try? await members[0].submit(.book(1), timeout: .seconds(1))
+        try await eventually { members[0].status.stall?.contains("write a backup with allowStale") == true }
+        #expect(try await members[0].backup(to: firms.folder + "/backup", allowStale: true) > 0)
+    }
+
     @Test func anOldCopyGivesNoStaleReadAndAMemberEndsWhenItsDirectoryGoes() async throws {
         let firms = try Firms()
         var members = try await firms.found()

@@ -172,6 +172,19 @@ import TriremeByzantineCore
         #expect(scene.restored.last == [2] && scene.executed == [1, 2, 2])
     }
 
+    @Test func theReportNamesAMemberWithAnotherClockOrALaterFounding() throws {
+        let scene = Scene()
+        decide(1, after: scene.root, in: scene)
+        let claim = try #require(scene.status.checkpoint).claim
+        scene.tell(from: [0, 1, 2]) { status, member in
+            status.checkpoint = scene.signers[member].sign(claim)
+            status.wallClock = Scene.wallClock + [2_000_000, 500_000, 0][member]
+            (status.founding, status.stableSlot) = (.zero, member == 2 ? 73 : 0)
+        }
+        #expect(scene.core.report.members.map(\.hasOtherClock) == [true, false, false, false])
+        #expect(scene.core.report.members.map(\.hasOtherFounding) == [false, false, true, false])
+    }
+
     // MARK: A lost disk
 
     /// A member whose first batch after the loss is decided in slot 1.

@@ -9,7 +9,7 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
         public let id: Int
         /// Whether a status has come from it within the last second.
         public let isHeard: Bool
-        /// Whether it says that it takes part in its view.
+        /// Whether it says that it takes part in its view, with this member's founding state and nearly its clock.
         public let isVoting: Bool
         /// The last slot that it says it has decided.
         public let decidedSlot: UInt64
@@ -66,7 +66,8 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
         members = report.members.enumerated().map { id, member in
             let isHeard = member.silentMicroseconds ?? .max < 1_000_000
             return Member(
-                id: id, isHeard: isHeard, isVoting: isHeard && member.hasBase && !member.hasOtherFounding,
+                id: id, isHeard: isHeard,
+                isVoting: isHeard && member.hasBase && !member.hasOtherFounding && !member.hasOtherClock,
                 decidedSlot: member.decidedSlot,
                 lie: member.lie.map(Self.sentence), invalidMessages: member.invalidMessages)
         }

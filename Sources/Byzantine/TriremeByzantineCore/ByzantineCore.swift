@@ -56,7 +56,7 @@ package final class ByzantineCore {
     private var me: Int { settings.me }
     private var terms: ClusterTerms { signer.terms }
     private var decided: BlockID { ground.tree.root.id }
-    /// Beyond this the member neither prepares nor learns, until a snapshot is stable or its disk has caught up. That bounds its log and its memory ◆.
+    /// Beyond this the member neither prepares new blocks nor learns, until a snapshot is stable or its disk has caught up. That bounds its log and its memory ◆.
     private var hasRoom: Bool {
         history.loggedBytes <= 3 * terms.snapshotIntervalBytes && log.waitingBytes <= terms.snapshotIntervalBytes
     }
@@ -275,12 +275,10 @@ package final class ByzantineCore {
         agreement.recover(ground.peers)
         if agreement.state.isRecovering, maySeal, undecidedOwnBatches == 0 { seal([]) }
         if let newView = agreement.beginView(&ground) { voice.send(.newView(newView), to: ground.peers.others) }
-        if hasRoom {
-            if let block = agreement.propose(&ground) {
-                voice.send(.propose(view: agreement.state.view, block), to: ground.peers.others)
-            }
-            agreement.prepare(&ground, timeout: timer.timeout)
+        if hasRoom, let block = agreement.propose(&ground) {
+            voice.send(.propose(view: agreement.state.view, block), to: ground.peers.others)
         }
+        agreement.prepare(&ground, hasRoom: hasRoom, timeout: timer.timeout)
         for member in agreement.takeOffenders() { noteInvalid(from: member) }
         exchangeSnapshots()
         let voted = agreement.votedBlocks(&ground)

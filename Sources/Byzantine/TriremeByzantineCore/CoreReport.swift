@@ -6,6 +6,9 @@ package struct CoreReport: Sendable {
         package let silentMicroseconds: UInt64?
         package let decidedSlot: UInt64
         package let hasBase: Bool
+        package let isRecovering: Bool
+        /// It is so far from this member's that neither votes for the other's proposals.
+        package let hasOtherClock: Bool
         /// It has signed another state for the slot of this member's newest snapshot.
         package let hasOtherState: Bool
         package let hasOtherFounding: Bool
@@ -36,7 +39,6 @@ package struct CoreReport: Sendable {
         me: Int
     ) {
         let (state, peers, own) = (agreement.state, ground.peers, checkpoints.ownClaim?.claim)
-        let founding = state.isRecovering ? nil : checkpoints.founding
         hasUndecidedBatches = ground.lanes[me].undecidedCount > 0
         (view, leader, isRecovering, decidedSlot) = (
             state.view, agreement.leader, state.isRecovering, state.decided.slot
@@ -46,13 +48,20 @@ package struct CoreReport: Sendable {
         (now, timeout, untimelySlot) = (timer.now, timer.timeout, agreement.untimelySlot)
         (divergences, fetchedSnapshots) = (checkpoints.divergences, checkpoints.fetchedSnapshots)
         members = (0..<terms.members).map { member in
-            Member(
-                silentMicroseconds: member == me ? 0 : peers.heardAt(member).map { timer.now - $0 },
+            let silence = member == me ? 0 : peers.heardAt(member).map { timer.now - $0 }
+            let clock = peers[member]?.wallClock ?? ground.wallClock
+            let isRecovering = member == me ? state.isRecovering : peers[member]?.isRecovering == true
+            return Member(
+                silentMicroseconds: silence,
                 decidedSlot: member == me ? state.decided.slot : peers[member]?.decidedSlot ?? 0,
                 hasBase: member == me ? state.tip != nil : peers[member]?.hasBase ?? false,
+                isRecovering: isRecovering,
+                hasOtherClock: silence ?? .max < ClusterTerms.clockTolerance / 4
+                    && max(clock, ground.wallClock) - min(clock, ground.wallClock) > ClusterTerms.clockTolerance,
                 hasOtherState: peers[member]?.checkpoint.map { $0.claim.place == own?.place && $0.claim != own }
                     ?? false,
-                hasOtherFounding: founding != nil && peers[member]?.founding ?? founding != founding,
+                hasOtherFounding: !state.isRecovering && !isRecovering
+                    && peers[member].map(checkpoints.hasOtherFounding) == true,
                 invalidMessages: peers.invalidMessages(of: member), lie: peers.lie(of: member))
         }
     }

@@ -44,6 +44,9 @@ package struct Status: Equatable, Sendable {
     package var checkpoint: SignedClaim?
     /// The hash of the state with which the sender was founded, until a snapshot is stable.
     package var founding: Hash?
+    /// These two only serve the receiver's operator.
+    package var isRecovering: Bool = false
+    package var wallClock: UInt64 = 0
     package var newestVersion: UInt64 = 0
     /// One bit for each member against which the sender has a proof.
     package var liars: UInt8 = 0

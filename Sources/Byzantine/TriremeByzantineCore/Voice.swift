@@ -56,7 +56,8 @@ struct Voice {
         (status.decidedSlot, status.held, status.liars) = (decided, ground.lanes.map(\.tip.mark), ground.peers.liars)
         (status.stableSlot, status.checkpoint) = (checkpoints.newestStable.slot, checkpoints.ownClaim)
         (status.heldSnapshots, status.wantedSnapshot) = (checkpoints.heldSlots, checkpoints.wantedSlot)
-        status.founding = durable?.isRecovering == true ? nil : checkpoints.founding
+        (status.founding, status.wallClock) = (checkpoints.founding, ground.wallClock)
+        status.isRecovering = durable?.isRecovering == true
         for member in ground.peers.others {
             var status = status
             if let known = ground.peers[member]?.decidedSlot, known < decided, history[known + 1] != nil {

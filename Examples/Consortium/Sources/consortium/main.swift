@@ -18,7 +18,9 @@ func fill(accounts: Int, at replica: ByzantineReplica<Ledger>) async throws {
                     let commands = (first..<min(first + 250, accounts)).map {
                         Ledger.Command.book(account: $0, amount: 1)
                     }
-                    for reply in try await replica.submit(contentsOf: commands) { _ = try reply.get() }
+                    for reply in try await replica.submit(contentsOf: commands, timeout: .seconds(60)) {
+                        _ = try reply.get()
+                    }
                 }
             }
         }
@@ -31,12 +33,15 @@ func answer(_ words: [String], at replica: ByzantineReplica<Ledger>) async throw
     case ("book", 3) where numbers.count == 2:
         return "\(try await replica.submit(.book(account: numbers[0], amount: numbers[1])))"
     case ("balance", 2) where numbers.count == 1: return "\(try await replica.query(numbers[0]))"
-    case ("fill", 2) where numbers.count == 1:
+    case ("fill", 2) where numbers.count == 1 && numbers[0] >= 0:
         try await fill(accounts: numbers[0], at: replica)
         return "done"
     case ("status", 1): return replica.status.description.replacing("\n", with: " | ")
     case ("backup", 2): return "slot \(try await replica.backup(to: words[1]))"
-    default: return "error: the lines are book ACCOUNT AMOUNT, balance ACCOUNT, fill COUNT, status and backup FILE"
+    case ("backup", 3) where words[2] == "stale":
+        return "slot \(try await replica.backup(to: words[1], allowStale: true))"
+    default:
+        return "error: the lines are book ACCOUNT AMOUNT, balance ACCOUNT, fill COUNT, status and backup FILE [stale]"
     }
 }
 

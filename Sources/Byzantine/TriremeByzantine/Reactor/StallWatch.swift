@@ -2,13 +2,13 @@
 import TriremeByzantineCore
 
 struct StallWatch {
-    private static let limitMicroseconds: UInt64 = 2_000_000
-
+    private let limitMicroseconds: UInt64
     private let faults: Int
     private var executedSlot: UInt64 = 0
     private var since: UInt64?
 
-    init(faults: Int) { self.faults = faults }
+    /// - Parameter timeout: the configured one. The present one doubles again and again during a stall.
+    init(faults: Int, timeout: UInt64) { (self.faults, limitMicroseconds) = (faults, max(2_000_000, 2 * timeout)) }
 
     /// `nil` while the member gets on, or has nothing to do.
     mutating func reason(_ report: CoreReport) -> String? {
@@ -17,17 +17,27 @@ struct StallWatch {
         if exchange(&executedSlot, with: report.executed.slot) != report.executed.slot || !hasWork { since = nil }
         guard hasWork else { return nil }
         since = since ?? report.now
-        guard report.now - (since ?? 0) > max(Self.limitMicroseconds, 2 * report.timeout) else { return nil }
+        guard report.now - (since ?? 0) > limitMicroseconds else { return nil }
+        if report.members.count(where: \.isRecovering) > faults {
+            return
+                "too many members have lost their disks: write a backup with allowStale at a survivor, and found a new cluster from it"
+        }
         if report.isFetchingSnapshot { return "it fetches a snapshot" }
         if report.members.count(where: \.hasOtherState) > faults {
             return
                 "no quorum has this member's state, so no snapshot becomes stable: make the service deterministic, and start all members with that program"
         }
         if report.members.count(where: \.hasOtherFounding) > faults {
-            return "other members were founded with another state: give all the same backup, in empty directories"
+            return
+                "other members were founded with another state: if a quorum of them runs, empty this directory and start with joins: true; "
+                + "else give all one backup, a new clusterID and empty directories"
         }
         if report.decidedSlot > report.executed.slot {
             return "it waits for a snapshot to become stable and stored: check the members' disks"
+        }
+        if !isBehind, let member = report.members.firstIndex(where: \.hasOtherClock) {
+            return
+                "no quorum votes, and the clock of member \(member) is more than a second from this member's: correct the wrong one"
         }
         return isBehind
             ? "it is behind the others, and cannot catch up"

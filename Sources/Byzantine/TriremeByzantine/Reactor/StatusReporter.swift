@@ -19,7 +19,7 @@ struct StatusReporter {
 
     init(_ shared: MemberShare) {
         (self.shared, last) = (shared, ByzantineStatus(id: shared.setup.settings.me))
-        stalls = StallWatch(faults: shared.setup.terms.faults)
+        stalls = StallWatch(faults: shared.setup.terms.faults, timeout: shared.setup.settings.timeout)
     }
     mutating func report(
         _ core: @autoclosure () -> CoreReport, _ runner: any ServiceRunner, _ links: [PeerLink], atOnce: Bool = false
@@ -39,7 +39,7 @@ struct StatusReporter {
         for (id, member) in report.members.enumerated() where member.hasOtherFounding {
             warnRarely(
                 "founding \(id)",
-                "member \(id) says that it was founded with another state or backup than this member; that of a quorum will replace the other"
+                "member \(id) says that it was founded with another state or backup than this member: only the state of a quorum counts; a member that stays out says in its status what to do"
             )
         }
         if report.executed.time > trm_realtime_nanoseconds() / 1_000 + 2 * ClusterTerms.clockTolerance {

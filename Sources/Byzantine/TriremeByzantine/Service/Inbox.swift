@@ -69,7 +69,11 @@ final class Inbox: Sendable {
 
     func expire(now: UInt64) {
         for request in remove(where: { $0.deadline <= now }) {
-            request.giveUp(TriremeError(.unavailable, "no quorum has decided in time; see the member's status"))
+            request.giveUp(
+                TriremeError(
+                    .unavailable,
+                    "it was not decided and executed in time; see the member's status, and raise refuseAfterMilliseconds if snapshots take longer than that"
+                ))
         }
     }
 

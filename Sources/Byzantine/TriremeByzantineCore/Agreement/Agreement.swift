@@ -166,9 +166,11 @@ struct Agreement {
     }
 
     /// Prepares the last block that it holds whole on the way to the leader's proposal.
-    mutating func prepare(_ ground: inout Ground, timeout: UInt64) {
+    ///
+    /// - Parameter hasRoom: without room it still prepares the view's base. The others may need that vote to reach the snapshot that makes room.
+    mutating func prepare(_ ground: inout Ground, hasRoom: Bool, timeout: UInt64) {
         guard let tip = state.tip else { return }
-        let (root, goal) = (ground.tree.root, proposal.flatMap { $0.slot > tip.slot ? $0 : nil } ?? tip)
+        let (root, goal) = (ground.tree.root, proposal.flatMap { hasRoom && $0.slot > tip.slot ? $0 : nil } ?? tip)
         guard let path = ground.path(to: goal, fromLeader) else { return }
         // The blocks that a member prepares in one view descend from each other, and from the view's base ◆.
         guard tip.slot <= root.id.slot || path.ready.contains(where: { $0.id == tip }) else { return }

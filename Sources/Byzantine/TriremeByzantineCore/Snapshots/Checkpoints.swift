@@ -42,7 +42,16 @@ struct Checkpoints {
 
     var ownClaim: SignedClaim? { own?.signed }
 
-    var founding: Hash? { stored.checkpoint.isFounding ? stored.checkpoint.root : nil }
+    var founding: Hash? { newestStable.checkpoint.isFounding ? newestStable.checkpoint.root : nil }
+    /// A cluster's signed snapshots all come after its founding state.
+    func hasOtherFounding(_ status: Status) -> Bool {
+        switch (founding, status.founding) {
+        case (let own?, let other?): own != other
+        case (_?, nil): status.stableSlot <= newestStable.slot
+        case (nil, _?): status.stableSlot >= newestStable.slot
+        case (nil, nil): false
+        }
+    }
     var isFetching: Bool { fetch != nil }
     var wantedSlot: UInt64? { isFetching ? target?.slot : nil }
     var heldSlots: [UInt64] { [former?.slot, stored.slot, own?.snapshot.slot].compactMap(\.self) }

@@ -183,7 +183,8 @@ final class DirectoryProposer: Sendable {
             let silent = hosts.subtracting(founders.map(\.host)).sorted()
             throw refusal(
                 "no answer comes from \(Configuration.list("host", silent)): run this release on all hosts, and open the UDP port "
-                    + "\(file.gossipPort(ofHost: silent[0]) ?? 0) of host \(silent[0]) to the others")
+                    + "\(file.gossipPort(ofHost: silent[0]) ?? 0) of host \(silent[0]) to the others; "
+                    + "in the place of a host that is lost, start an empty one with --join")
         }
         first.tidy(KeeperChoice())
         try first.layout.validate()
