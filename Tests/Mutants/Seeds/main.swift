@@ -1,7 +1,9 @@
 // Seeds of a mix, one after another: `seeds MIX FIRST COUNT [SKIPPED …]`. The seed stands on the last line before
 // a process that ends in its midst; a violation is printed and ends it with 1. With --steps it prints only the runs' steps.
 // `seeds walks FIRST COUNT` prints the steps of the explorer's walks.
+// `seeds path BOUNDS PATH` prints the steps of one path, and `seeds story BOUNDS PATH` narrates it.
 import Glibc
+import TriremeCore
 import TriremeExplorer
 import TriremeSimulator
 
@@ -10,6 +12,19 @@ func say(_ line: String) {
     (line + "\n").utf8CString.withUnsafeBytes { _ = write(STDOUT_FILENO, $0.baseAddress!, $0.count - 1) }
 }
 
+if CommandLine.arguments.count == 4, ["path", "story"].contains(CommandLine.arguments[1]) {
+    do {
+        let path: DirectedPath = try DirectedPath(bounds: CommandLine.arguments[2], path: CommandLine.arguments[3])
+        if CommandLine.arguments[1] == "path" { try path.writeSteps(to: say) } else { try path.narrate(to: say) }
+    } catch is QuorumError {
+        // The core has refused to start, so the run has no steps.
+    } catch {
+        let line: String = "seeds: \(error)\n"
+        _ = write(STDERR_FILENO, line, line.utf8.count)
+        exit(64)
+    }
+    exit(0)
+}
 let numbers = CommandLine.arguments.dropFirst().compactMap { UInt64($0) }
 if CommandLine.arguments.contains("walks"), numbers.count == 2 {
     for seed in numbers[0]..<numbers[0] + numbers[1] {
