@@ -135,8 +135,8 @@ package struct Bounds: Sendable {
         }
         return rounds == .classic ? slots : max(rounds == .rotating && founders > 2 ? 8 : 4, slots)
     }
-    /// Clocks stand still, but for the two choices that are about time: what may be done again is done at once, and nobody
-    /// suspects anybody.
+    /// Clocks stand still, but for the choices that are about time: what may be done again is done at once, and nobody
+    /// suspects anybody, except after ``Choice/wait``.
     static var timing: Timing {
         var timing = Timing()
         timing.heartbeatNanoseconds = 0

@@ -35,6 +35,12 @@ enum Choice: Equatable {
     case note
     /// It has waited long enough for the others to say what they remember.
     case patience
+    /// It appends again what it needs of its oldest records. Only written paths have this choice and the next two.
+    case carry
+    /// Its log becomes durable, and lets go of the records that an installed snapshot covers, or that were carried forward.
+    case release
+    /// An eighth of the stuck timeout passes on its clock. That is the longest gap that the core counts in full.
+    case wait
     /// No further crash will come: the order of what is durable does not matter any more. Nothing happens.
     case forgetOrder
 
@@ -53,7 +59,7 @@ enum Choice: Equatable {
     /// All but deliveries and changes.
     static let plain: [Choice] = [
         .durable, .crash, .loss, .replacement, .candidacy, .batch, .note, .patience, .snapshot, .freeze, .eviction,
-        .forgetOrder, .read, .join, .heartbeat,
+        .forgetOrder, .read, .join, .heartbeat, .carry, .release, .wait,
     ]
     /// Above all messages.
     private static var firstPlain: UInt32 { 0x0FFF_FF00 }

@@ -201,6 +201,7 @@ extension Node {
             offer.name.slot > core.executor.slot
         else { return }
         (snapshotSlot, snapshotEntry) = (offer.name.slot, vocabulary.number(Entry(offer.cut)))
+        markCoveredRecords()
         step(.snapshotInstalled(slot: offer.name.slot, cut: offer.cut))
         carryOut()
     }

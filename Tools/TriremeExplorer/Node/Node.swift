@@ -25,6 +25,7 @@ final class Node {
     /// What was appended, as numbers of records; durable up to `durable`.
     var log: [UInt16] = []
     var durable = 0
+    var retention: Retention = Retention()
     /// Votes and vows that were on the disk before that was lost: those that may still count, and those that a readmission has made void.
     var lost: [UInt16] = []
     var void: [UInt16] = []
@@ -96,6 +97,7 @@ final class Node {
     /// Goes on from what is durable (PROTOCOL §9), under a new generation.
     func start() {
         log.removeSubrange(durable...)
+        retention.boundary = retention.first
         gate = []
         sealed = 0
         reader = Reader()
@@ -107,7 +109,7 @@ final class Node {
         }
         if snapshotSlot > 0 { core.recover(snapshotSlot: snapshotSlot, cut: snapshotCut) }
         core.recover(.versions(Versions(level: bounds.level, machine: 1)))
-        for place in log.indices {
+        for place in log.indices.dropFirst(retention.first) {
             switch record(place) {
             case .batch(let batch): _ = core.recover(batch)
             case .item(let item): core.recover(item)
@@ -148,6 +150,7 @@ final class Node {
     }
     private func startEmpty() {
         (log, durable, snapshotSlot, snapshotEntry) = ([], 0, 0, 0)
+        retention = Retention()
         (isForgetful, hasLostDisk) = (true, true)
         pathSteps?.noteEmptyDisk(of: id)
         start()
@@ -194,6 +197,11 @@ final class Node {
         case .read: break
         case .note: pass(Bounds.timing.decidedNoteNanoseconds)
         case .patience: pass(Bounds.timing.recallNanoseconds)
+        case .carry: carryForward()
+        case .release: releaseRecords()
+        case .wait:
+            step(.tick(now: core.now + Bounds.timing.stuckNanoseconds / 8, wallClock: wallClock))
+            carryOut()
         case .forgetOrder:
             keepsOrder = false
             settle()
@@ -216,6 +224,9 @@ final class Node {
         // Without a crash to come, only a readmission waits for notes.
         case .note: (keepsOrder || isForgetful) && core.learner.commitIndex > core.learner.noted
         case .patience: !core.recalling.isProven
+        case .carry: mayShortenLog
+        case .release: mayShortenLog && retention.boundary > retention.first
+        case .wait: bounds.isLate
         // Two that have forgotten at once cannot tell each other anything: that is for the operator.
         case .loss: core.recalling.isProven && !isForgetful
         case .deliver, .crash, .freeze, .candidacy, .replacement, .eviction, .forgetOrder: true

@@ -40,7 +40,7 @@ package final class PathSteps {
     func noteStart(of node: Node) {
         let steps = ProcessSteps(
             of: node.id, setting: "\(disks[node.id.index])" + (announces ? " announces" : ""), log: log)
-        for record in node.durableRecords {
+        for record in node.durableRecords.dropFirst(node.retention.first) {
             switch record {
             case .batch(let batch): steps.read(batch)
             case .item(let item): steps.read(item)

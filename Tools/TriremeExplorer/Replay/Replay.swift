@@ -142,7 +142,7 @@ package final class Replay {
     private func copy(_ node: Node) -> Node {
         let copy = Node(node.id, bounds, vocabulary, file: node.file)
         copy.load(node.save())
-        (copy.reader, copy.steps) = (node.reader, node.steps)
+        (copy.reader, copy.steps, copy.retention) = (node.reader, node.steps, node.retention)
         return copy
     }
 

@@ -47,6 +47,9 @@ extension Replay {
         case .read: return "\(replica) gets a read"
         case .note: return "\(replica) notes what is decided"
         case .patience: return "\(replica) waits for no further answers"
+        case .carry: return "\(replica) carries its oldest records forward"
+        case .release: return "\(replica) lets go of its oldest records"
+        case .wait: return "\(replica) waits for an eighth of the stuck timeout"
         case .forgetOrder: return replica
         }
     }
