@@ -149,7 +149,7 @@ class Incarnation:
         rule("cast.once", log.entry(slot, at) is None)
         rule("cast.above_snapshot", slot > self._member.compacted)
         if missing := self._needs(slot, entry) - log.batches.keys():
-            # A member that is alone has nobody to repair a damaged batch from, and goes on without it.
+            # Nobody else relies on what the only voter holds, so it goes on without a damaged batch.
             quorums = self._cluster.quorums[self._epoch]
             rule("cast.possession", missing <= log.damaged and quorums.q1.least == quorums.q2.least == [self._member.bit])
             raise Outside("a damaged disk has lost what was durable")
@@ -189,6 +189,7 @@ class Incarnation:
         rule("answer.above_snapshot", int(first) > self._member.compacted)
         # An answer may wait for the disk until its epoch is over. It then speaks of no slot of that epoch, and explains no proposal.
         if ballot.epoch < self._epoch and int(first) > self._committed:
+            self._answer(ballot, NOWHERE)
             return
         votes = self._answer(ballot, int(first))
         for slot in votes.keys() | listed.keys():

@@ -5,8 +5,9 @@ import TriremeByzantineSimulator
 @Suite struct LiarSeedTests {
     @Test func seedsWithLiarsEndWell() {
         var counts = ByzantineRun.Counts()
-        // In 8,351 a member without room withheld its vote on the base. In the last two, each view was too short to fetch its base.
-        for seed in Array(UInt64(1)...100) + [8_351, 204_368, 205_392] {
+        // In 8,351 a member without room withheld its vote on the base. In 39,821 one told of a prepare whose block it had dropped.
+        // In the last two, each view was too short to fetch its base.
+        for seed in Array(UInt64(1)...100) + [8_351, 39_821, 204_368, 205_392] {
             let run = ByzantineRun(ByzantineScenario(seed: seed))
             #expect(run.violation == nil, "trireme simulate --byzantine --seed \(seed)")
             counts.add(run.counts)

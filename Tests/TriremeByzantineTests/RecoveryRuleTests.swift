@@ -178,9 +178,11 @@ import TriremeByzantineCore
         let claim = try #require(scene.status.checkpoint).claim
         scene.tell(from: [0, 1, 2]) { status, member in
             status.checkpoint = scene.signers[member].sign(claim)
-            status.wallClock = Scene.wallClock + [2_000_000, 500_000, 0][member]
+            status.wallClock = Scene.wallClock + [9_000_000, 500_000, 0][member]
             (status.founding, status.stableSlot) = (.zero, member == 2 ? 73 : 0)
         }
+        scene.pause(milliseconds: 3_000)
+        scene.step()
         #expect(scene.core.report.members.map(\.hasOtherClock) == [true, false, false, false])
         #expect(scene.core.report.members.map(\.hasOtherFounding) == [false, false, true, false])
     }

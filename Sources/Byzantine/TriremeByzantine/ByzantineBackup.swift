@@ -57,13 +57,15 @@ public struct ByzantineBackup: Sendable {
     }
 
     static func write(_ snapshot: Snapshot, _ terms: ClusterTerms, to path: String) -> TriremeError? {
-        // The name is taken first, since another backup may have got it while this one waited for its quorum.
-        let taken = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-        guard taken >= 0 else { return errno == EEXIST ? existing(path) : unwritable(path) }
+        // Another backup may have got the name while this one waited for its quorum. The unfinished file serves as a lock.
+        let unfinished = path + ".new"
+        let taken = open(unfinished, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+        guard taken >= 0 else { return errno == EEXIST ? existing(unfinished) : unwritable(path) }
         close(taken)
-        guard !SmallFile(path: path).write(MemberCoding.head(of: snapshot, terms) + snapshot.state) else { return nil }
-        defer { for name in [path + ".new", path] { unlink(name) } }
-        return unwritable(path)
+        let isFree = access(path, F_OK) != 0
+        if isFree, SmallFile(path: path).write(MemberCoding.head(of: snapshot, terms) + snapshot.state) { return nil }
+        defer { unlink(unfinished) }
+        return isFree ? unwritable(path) : existing(path)
     }
     private static func unwritable(_ path: String) -> TriremeError {
         let reason = String(cString: strerror(errno))

@@ -191,7 +191,7 @@ package final class ByzantineCore {
             status.heldSnapshots.count <= 3, status.prepare.map({ $0.claim.kind == .prepare }) != false,
             status.checkpoint.map({ checkpoints.note($0, of: member) }) != false
         else { return false }
-        ground.peers.note(status, of: member, now: timer.now)
+        ground.peers.note(status, of: member, now: timer.now, wallClock: ground.wallClock)
         if let prepare = status.prepare {
             // A leader's prepare repeats its proposal.
             _ = agreement.note(proposal: prepare.claim.block, view: prepare.claim.round, from: member)
@@ -350,7 +350,7 @@ package final class ByzantineCore {
     private func follow(_ block: HeldBlock) {
         ground.tree.decide(block)
         for lane in ground.lanes.indices { ground.lanes[lane].decide(block.block.cut[lane]) }
-        agreement.noteDecided(block)
+        agreement.noteDecided(block, &ground)
         decidedAt = timer.now
     }
 

@@ -48,16 +48,13 @@ package struct CoreReport: Sendable {
         (now, timeout, untimelySlot) = (timer.now, timer.timeout, agreement.untimelySlot)
         (divergences, fetchedSnapshots) = (checkpoints.divergences, checkpoints.fetchedSnapshots)
         members = (0..<terms.members).map { member in
-            let silence = member == me ? 0 : peers.heardAt(member).map { timer.now - $0 }
-            let clock = peers[member]?.wallClock ?? ground.wallClock
             let isRecovering = member == me ? state.isRecovering : peers[member]?.isRecovering == true
             return Member(
-                silentMicroseconds: silence,
+                silentMicroseconds: member == me ? 0 : peers.heardAt(member).map { timer.now - $0 },
                 decidedSlot: member == me ? state.decided.slot : peers[member]?.decidedSlot ?? 0,
                 hasBase: member == me ? state.tip != nil : peers[member]?.hasBase ?? false,
                 isRecovering: isRecovering,
-                hasOtherClock: silence ?? .max < ClusterTerms.clockTolerance / 4
-                    && max(clock, ground.wallClock) - min(clock, ground.wallClock) > ClusterTerms.clockTolerance,
+                hasOtherClock: peers.hasOtherClock(member, wallClock: ground.wallClock),
                 hasOtherState: peers[member]?.checkpoint.map { $0.claim.place == own?.place && $0.claim != own }
                     ?? false,
                 hasOtherFounding: !state.isRecovering && !isRecovering

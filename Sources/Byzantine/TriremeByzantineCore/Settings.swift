@@ -11,6 +11,11 @@ package struct ClusterTerms: Equatable, Sendable {
     /// By so much a proposal's time may differ from a member's clock.
     package static let clockTolerance: UInt64 = 1_000_000
 
+    /// Whether another member's clock fits a message that came between these two readings of the own one.
+    static func isNear(_ clock: UInt64, from earliest: UInt64, to latest: UInt64) -> Bool {
+        clock <= latest + clockTolerance && min(earliest, latest) <= clock + clockTolerance
+    }
+
     package var members: Int
     /// Of the cluster's ID and the members' public keys.
     package var identity: Hash

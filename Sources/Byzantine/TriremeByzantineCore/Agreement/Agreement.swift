@@ -53,8 +53,10 @@ struct Agreement {
         (state.isRecovering, state.tip, state.isTipPrepared, recovery) = (true, nil, false, Recovery())
     }
 
-    mutating func noteDecided(_ block: HeldBlock) {
+    mutating func noteDecided(_ block: HeldBlock, _ ground: inout Ground) {
         state.decided = block.id
+        // A rival of the prepared block has won. That block is dropped and may never reach the log, so its prepare must not leave.
+        if let tip = state.tip, tip.slot >= block.id.slot, ground.path(to: tip) == nil { state.isTipPrepared = false }
         prepares.keep(places: block.id.slot...block.id.slot + ClusterTerms.slotWindow)
         if state.isRecovering { recovery.note(decided: block.block, generation: state.generation, me: settings.me) }
     }
@@ -190,11 +192,10 @@ struct Agreement {
     {
         let (block, tolerance) = (held.block, ClusterTerms.clockTolerance)
         let latest = min(held.arrival.latest, wallClock)
-        let earliest = min(held.arrival.earliest, latest)
         // Clocks pace the requests for snapshots. A leader that could hold their batches back for long could save many up.
         guard !held.asksForSnapshot || wallClock - latest <= max(tolerance, timeout) else { return false }
         guard block.version >= parent.version, settings.versions.contains(block.version) else { return false }
-        let isTimely = (earliest - min(earliest, tolerance)...latest + tolerance).contains(block.clock)
+        let isTimely = ClusterTerms.isNear(block.clock, from: held.arrival.earliest, to: latest)
         if !isTimely { untimelySlot = block.slot }
         return isTimely && block.time == max(parent.time, block.clock)
     }

@@ -4,6 +4,8 @@ struct Peers {
     private struct Peer {
         var status: Status?
         var heardAt: UInt64 = 0
+        /// This member's wall clock at its last step before that status.
+        var wallClock: UInt64 = 0
         /// The highest that it has told. An honest member's wish never falls, but its statuses may overtake each other.
         var wish: UInt64 = 0
         var mutedUntil: UInt64 = 0
@@ -24,9 +26,14 @@ struct Peers {
     subscript(member: Int) -> Status? { all[member].status }
     func heardAt(_ member: Int) -> UInt64? { all[member].status.map { _ in all[member].heardAt } }
 
-    mutating func note(_ status: Status, of member: Int, now: UInt64) {
-        (all[member].status, all[member].heardAt) = (status, now)
+    mutating func note(_ status: Status, of member: Int, now: UInt64, wallClock: UInt64) {
+        (all[member].status, all[member].heardAt, all[member].wallClock) = (status, now, wallClock)
         all[member].wish = max(all[member].wish, status.wish)
+    }
+
+    func hasOtherClock(_ member: Int, wallClock: UInt64) -> Bool {
+        guard let clock = all[member].status?.wallClock else { return false }
+        return !ClusterTerms.isNear(clock, from: all[member].wallClock, to: wallClock)
     }
 
     /// Whether this member may repeat things for that one now.

@@ -35,7 +35,7 @@ final class RegisterNode: @unchecked Sendable {
     let isWanted: Atomic<Bool> = Atomic(false)
     /// Why the hosts could not set them up or move them.
     let obstacle: Mutex<String?> = Mutex(nil)
-    private let newest: Mutex<(epoch: UInt64, since: ContinuousClock.Instant)> = Mutex((0, .now))
+    private let newest: Mutex<(epoch: UInt64, since: ContinuousClock.Instant)>
     private let directory: DirectoryStore
     private let network: HostNetwork
     private let queue: DispatchQueue = DispatchQueue(label: "trireme-registers")
@@ -49,6 +49,8 @@ final class RegisterNode: @unchecked Sendable {
         _ directory: DirectoryStore, _ network: HostNetwork
     ) {
         (me, self.directory, self.network) = (Keeper(host: host, number: directory.incarnation), directory, network)
+        // Another directory may replace this one before the host has finished its start.
+        newest = Mutex((directory.directory?.records.registers?.epoch ?? 0, .now))
         store = RegisterStore(me, file, records: records) {
             network.tell([$1], .registers, Self.messages.encode(.reply($0)))
         }
