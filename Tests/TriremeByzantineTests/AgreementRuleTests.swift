@@ -332,6 +332,15 @@ import TriremeByzantineSimulator
         #expect(scene.core.report.view == (flaw == .none ? 2 : 0))
     }
 
+    @Test func aLeaderProposesOnlyOnceAQuorumHasStarted() {
+        let scene = Scene(me: 0)
+        scene.core.seal([])
+        scene.tell(from: [1])
+        #expect(scene.preparedSlot == 0)
+        scene.tell(from: [2])
+        #expect(scene.preparedSlot == 1)
+    }
+
     @Test func aLeaderPreparesABaseThatItHasDecidedBeforeItProposes() {
         let scene = Scene(me: 1)
         let own = scene.batch(of: 2)

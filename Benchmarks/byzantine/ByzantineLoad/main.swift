@@ -108,5 +108,8 @@ guard CommandLine.arguments.count >= 2, Set(wanted).isSubset(of: parts.map(\.key
     exit(2)
 }
 for (name, measure) in parts where wanted.isEmpty || wanted.contains(name) {
-    try await measure(CommandLine.arguments[1])
+    do { try await measure(CommandLine.arguments[1]) } catch {
+        print("byzantine-load: \(error)")
+        exit(1)
+    }
 }

@@ -142,7 +142,8 @@ struct Agreement {
 
     /// A leader proposes once its last proposal has a certificate. So each slot takes all that has come meanwhile.
     mutating func propose(_ ground: inout Ground) -> Block? {
-        guard leads, let tip = state.tip else { return nil }
+        // A proposal that waits for the others to start would reach them with a stale clock.
+        guard leads, ground.peers.haveStarted, let tip = state.tip else { return nil }
         let root = ground.tree.root
         let last = [tip, proposal ?? tip].reduce(root.id) { $1.slot > $0.slot ? $1 : $0 }
         // A base that only this member has decided needs its prepare too, since the next slot may be beyond the others' windows.
