@@ -179,6 +179,8 @@ private struct Sum: StateMachine {
         _ = try await add(0, at: cluster.replicas[0]!)
         _ = try await status(of: cluster.replicas[2]!) { $0.members[1].divergence != nil }
         try await cluster.replicas[2]!.resync(from: 1)
+        // Its log may not have the last decision yet. It would then fetch the others' snapshot, and differ no more.
+        try await cluster.replicas[0]!.snapshot()
         for id in 0..<3 { cluster.stop(id) }
         try await start(format: false)
         let found = try await status(of: cluster.replicas[0]!) { $0.members[1...].allSatisfy { $0.divergence != nil } }
