@@ -64,7 +64,7 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
         (version, timeout) = (Int(report.executed.version), .microseconds(report.timeout))
         (fetchedSnapshots, divergences) = (report.fetchedSnapshots, report.divergences)
         members = report.members.enumerated().map { id, member in
-            let isHeard = member.silentMicroseconds ?? .max < 1_000_000
+            let isHeard = member.isHeard
             return Member(
                 id: id, isHeard: isHeard,
                 isVoting: isHeard && member.hasBase && !member.hasOtherFounding && !member.hasOtherClock,

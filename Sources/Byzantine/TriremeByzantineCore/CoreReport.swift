@@ -14,6 +14,8 @@ package struct CoreReport: Sendable {
         package let hasOtherFounding: Bool
         package let invalidMessages: UInt64
         package let lie: Lie?
+
+        package var isHeard: Bool { silentMicroseconds ?? .max < 1_000_000 }
     }
 
     package let view: UInt64

@@ -35,7 +35,7 @@ struct StallWatch {
         if report.decidedSlot > report.executed.slot {
             return "it waits for a snapshot to become stable and stored: check the members' disks"
         }
-        if !isBehind, let member = report.members.firstIndex(where: \.hasOtherClock) {
+        if !isBehind, let member = report.members.firstIndex(where: { $0.hasOtherClock && $0.isHeard }) {
             return
                 "no quorum votes, and the clock of member \(member) is more than a second from this member's: correct the wrong one"
         }

@@ -56,6 +56,7 @@ struct Agreement {
     mutating func noteDecided(_ block: HeldBlock, _ ground: inout Ground) {
         state.decided = block.id
         // A rival of the prepared block has won. That block is dropped and may never reach the log, so its prepare must not leave.
+        // A start comes here too, before it holds its blocks again. Its first step then repeats the prepare.
         if let tip = state.tip, tip.slot >= block.id.slot, ground.path(to: tip) == nil { state.isTipPrepared = false }
         prepares.keep(places: block.id.slot...block.id.slot + ClusterTerms.slotWindow)
         if state.isRecovering { recovery.note(decided: block.block, generation: state.generation, me: settings.me) }
