@@ -27,7 +27,7 @@ package struct CoreReport: Sendable {
     package let decidedSlot: UInt64
     package let executed: Block
     package let stableSlot: UInt64
-    /// Of the core's clock, which stands still while the member's thread does.
+    /// Of the core's clock, which pauses while the member's thread does.
     package let now: UInt64
     package let timeout: UInt64
     package let untimelySlot: UInt64

@@ -5,7 +5,7 @@ struct ViewTimer {
     private static let calmTimeouts: UInt64 = 16
 
     private let settings: MemberSettings
-    /// It stands still while the process does, as during a snapshot. A member must not blame its leader for its own pause.
+    /// This clock pauses while the process does, as during a snapshot. A member must not blame its leader for its own pause.
     private(set) var now: UInt64 = 0
     private(set) var timeout: UInt64
     private var hostTime: UInt64?
