@@ -9,9 +9,12 @@ final class Inbox: Sendable {
 
     private struct State {
         var waiting: ArraySlice<Request> = []
+        var removedWeight: Int = 0
         var local: [Request] = []
         /// Those that the member's thread has taken. A timeout or a stop ends them even while the service holds that thread.
         var taken: [Request] = []
+        /// No request ends before this, so most checks of the timeouts look at none that waits.
+        var firstDeadline: UInt64 = .max
         var weight: Int = 0
         var batchBytes: Int = 0
         var isAsleep: Bool = false
@@ -51,6 +54,7 @@ final class Inbox: Sendable {
             } else {
                 state.waiting.append(request)
             }
+            state.firstDeadline = min(state.firstDeadline, request.deadline)
             (state.weight, state.batchBytes, state.hasNews) = (
                 state.weight + request.weight, state.batchBytes + request.batchBytes, true
             )
@@ -63,12 +67,12 @@ final class Inbox: Sendable {
     /// Ends all that waits, and refuses what comes later. The first reason stays.
     func close(_ reason: TriremeError? = nil) {
         state.withLock { $0.endReason = $0.endReason ?? reason ?? Self.stopped }
-        for request in remove(where: { _ in true }) { request.giveUp(endReason) }
+        for request in remove(dueBy: .max) { request.giveUp(endReason) }
         _ = trm_event_signal(bell)
     }
 
     func expire(now: UInt64) {
-        for request in remove(where: { $0.deadline <= now }) {
+        for request in remove(dueBy: now) {
             request.giveUp(
                 TriremeError(
                     .unavailable,
@@ -91,15 +95,21 @@ final class Inbox: Sendable {
     /// The oldest requests that one batch holds.
     ///
     /// - Parameter onlyFull: gives none unless more wait than that.
-    func takeBatch(onlyFull: Bool) -> ArraySlice<Request> {
+    func takeBatch(onlyFull: Bool) -> [Request] {
         state.withLock { state in
             guard !onlyFull || state.batchBytes >= batchBytes else { return [] }
             var bytes = 0
-            let taken = state.waiting.prefix { request in
-                bytes += request.batchBytes
-                return bytes <= batchBytes
+            let taken = Array(
+                state.waiting.prefix { request in
+                    bytes += request.batchBytes
+                    return bytes <= batchBytes
+                })
+            state.waiting.removeFirst(taken.count)
+            // A slice keeps what was removed from it. Copying the rest for each batch would slow a long queue down.
+            state.removedWeight += taken.reduce(0) { $0 + $1.weight }
+            if 2 * state.removedWeight >= state.weight {
+                (state.waiting, state.removedWeight) = (Array(state.waiting)[...], 0)
             }
-            state.waiting = Array(state.waiting.dropFirst(taken.count))[...]
             Self.forget(taken, &state)
             state.taken += taken
             return taken
@@ -114,12 +124,15 @@ final class Inbox: Sendable {
         }
     }
 
-    private func remove(where isOver: (Request) -> Bool) -> [Request] {
-        state.withLock { state in
+    private func remove(dueBy time: UInt64) -> [Request] {
+        func isOver(_ request: Request) -> Bool { request.deadline <= time }
+        return state.withLock { state in
             state.taken.removeAll(where: \.isOver)
-            let (over, taken) = ((state.waiting + state.local).filter(isOver), state.taken.filter(isOver))
-            guard !over.isEmpty else { return taken }
-            state.waiting.removeAll(where: isOver)
+            guard state.firstDeadline <= time else { return [] }
+            let queued = state.waiting + state.local
+            let (over, taken) = (queued.filter(isOver), state.taken.filter(isOver))
+            state.firstDeadline = (queued + state.taken).lazy.map(\.deadline).filter { $0 > time }.min() ?? .max
+            (state.waiting, state.removedWeight) = (state.waiting.filter { !isOver($0) }[...], 0)
             state.local.removeAll(where: isOver)
             Self.forget(over, &state)
             return taken + over
