@@ -154,8 +154,11 @@ import TriremeByzantineSimulator
         }
         var (firms, members) = (try Firms(), [ByzantineReplica<Hanging>]())
         for id in 0..<4 { members.append(try await firms.start(id, Hanging(), format: true)) }
-        #expect(await refusal { try await members[0].submit(1, timeout: .milliseconds(500)) }.contains("in time"))
-        for _ in members { Hanging.gate.signal() }
+        let first = members[0]
+        async let later = refusal { try await first.submit(1, timeout: .milliseconds(700)) }
+        #expect(await refusal { try await first.submit(1, timeout: .milliseconds(500)) }.contains("in time"))
+        #expect(await later.contains("in time"))
+        for _ in members + members { Hanging.gate.signal() }
         withExtendedLifetime(firms) { for member in members { member.stop() } }
     }
 
@@ -163,9 +166,13 @@ import TriremeByzantineSimulator
         let (firms, successors) = (try Firms(), try Firms())
         let (members, path) = (try await firms.found(), firms.folder + "/backup")
         for _ in 0..<3 { try await members[1].submit(.book(2)) }
+        #expect(await refusal { try await members[2].backup(to: path + "/a") }.contains("writable folder"))
+        // No other file is in the way, or is touched.
+        try Data([7]).write(to: URL(filePath: path + ".new"))
         async let rival = try? members[2].backup(to: path)
         let written = await [try? members[2].backup(to: path), rival].compactMap(\.self)
         let slot = try #require(written.count == 1 ? written[0] : nil)
+        #expect(FileManager.default.contents(atPath: path + ".new") == Data([7]))
         #expect(await refusal { try await members[2].backup(to: path) }.contains("name a new file"))
         for member in members[..<2] { member.stop() }
         #expect(try await members[2].backup(to: path + "2", allowStale: true) >= slot)

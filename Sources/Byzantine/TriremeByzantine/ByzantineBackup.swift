@@ -1,6 +1,6 @@
 // A stable snapshot in a file, with the signatures of the quorum that vouches for it.
-import Glibc
 import TriremeByzantineCore
+import TriremeStorage
 
 /// A state that a quorum of one cluster has signed, and with which another cluster can begin.
 ///
@@ -50,26 +50,15 @@ public struct ByzantineBackup: Sendable {
     }
 
     static func refuseExisting(_ path: String) throws(TriremeError) {
-        if access(path, F_OK) == 0 { throw existing(path) }
-    }
-    private static func existing(_ path: String) -> TriremeError {
-        TriremeError(.invalidArgument, "\(path.printable) exists, and may be an earlier backup: name a new file")
+        do { try Backup.checkNew(path) } catch { throw TriremeError(.invalidArgument, error.description.printable) }
     }
 
-    static func write(_ snapshot: Snapshot, _ terms: ClusterTerms, to path: String) -> TriremeError? {
-        // Another backup may have got the name while this one waited for its quorum. The unfinished file serves as a lock.
-        let unfinished = path + ".new"
-        let taken = open(unfinished, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-        guard taken >= 0 else { return errno == EEXIST ? existing(unfinished) : unwritable(path) }
-        close(taken)
-        let isFree = access(path, F_OK) != 0
-        if isFree, SmallFile(path: path).write(MemberCoding.head(of: snapshot, terms) + snapshot.state) { return nil }
-        defer { unlink(unfinished) }
-        return isFree ? unwritable(path) : existing(path)
-    }
-    private static func unwritable(_ path: String) -> TriremeError {
-        let reason = String(cString: strerror(errno))
-        return TriremeError(
-            .storage, "\(path.printable) cannot be written (\(reason)): name a file in a writable folder with room")
+    static func write(_ snapshot: Snapshot, _ terms: ClusterTerms, to path: String) throws(TriremeError) {
+        // Another backup may have got the name while this one waited for its quorum.
+        try refuseExisting(path)
+        do { try BackupWriter.write([MemberCoding.head(of: snapshot, terms), snapshot.state], to: path) } catch {
+            let advice = error.code == .full ? "" : ": name a new file in a readable and writable folder"
+            throw TriremeError(.storage, error.description.printable + advice, cause: error)
+        }
     }
 }

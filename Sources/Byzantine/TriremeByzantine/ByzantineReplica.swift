@@ -239,9 +239,9 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
         while true {
             if let snapshot = outcome.snapshot, snapshot.slot >= first, !snapshot.checkpoint.isFounding {
                 let terms = shared.setup.terms
-                if let failure = await awayFromTasks({ ByzantineBackup.write(snapshot, terms, to: path) }) {
-                    throw failure
-                }
+                try await awayFromTasks {
+                    Result { () throws(TriremeError) in try ByzantineBackup.write(snapshot, terms, to: path) }
+                }.get()
                 return snapshot.slot
             }
             // Members ignore a request that comes soon after a snapshot.

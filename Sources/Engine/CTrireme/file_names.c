@@ -44,6 +44,11 @@ int trm_file_rename_new(const char *from, const char *to) {
     int result = renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE);  // not a site: a backup's file
     if (result == 0) return 0;
     if (errno != EINVAL && errno != ENOSYS) return -errno;
-    if (access(to, F_OK) == 0) return -EEXIST;  // not a site: a backup's file
+    // NFS lacks that flag. A link replaces nothing either, even where two writers race for the name.
+    if (link(from, to) == 0) {
+        unlink(from);
+        return 0;
+    }
+    if (errno == EEXIST || access(to, F_OK) == 0) return -EEXIST;  // not a site: a backup's file
     return rename(from, to) == 0 ? 0 : -errno;  // not a site: a backup's file
 }

@@ -2,7 +2,7 @@
 import CTrireme
 import Glibc
 
-final class BackupWriter {
+package final class BackupWriter {
     private static let partialPrefix = ".trireme-partial-"
     private let place: BackupPlace
     private let directory: String
@@ -12,6 +12,17 @@ final class BackupWriter {
     private let encryptor: BackupEncryptor?
     /// Bytes of an encrypted backup that are written.
     private var encryptedBytes: UInt64 = 0
+
+    /// Writes a new file with these bytes, for a backup that has a format of its own.
+    package static func write(_ parts: [[UInt8]], to path: String) throws(StorageError) {
+        let writer = try BackupWriter(.file(path))
+        var offset: UInt64 = 0
+        for part in parts {
+            try part.span.withUnsafeBytes { (bytes) throws(StorageError) in try writer.write(bytes, at: offset) }
+            offset += UInt64(part.count)
+        }
+        try writer.finish()
+    }
 
     init(_ place: BackupPlace) throws(StorageError) {
         self.place = place
