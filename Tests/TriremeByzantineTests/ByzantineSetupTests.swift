@@ -30,6 +30,17 @@ import TriremeEncryption
         #expect(!FileManager.default.fileExists(atPath: firms.folder + "/0"))
     }
 
+    @Test(arguments: [false, true]) func anEmptyPathIsNamed(format: Bool) async throws {
+        let firms = try Firms()
+        var configuration = firms.configuration
+        configuration.keyFile = firms.folder + "/0.key"
+        let message = await refusal {
+            try await ByzantineReplica(configuration, id: 0, dataDirectory: "", format: format, service: Accounts())
+        }
+        #expect(message.contains("the data directory is \"\"; a path is needed"))
+        extendLifetime(firms)
+    }
+
     private struct Sharded: ShardedService {
         static func key(of command: Int) -> ShardKey { "" }
         mutating func execute(_ command: Int, in context: inout Context) -> Int { command }

@@ -277,6 +277,10 @@ import TriremeTerminal
             (Self.file("\"group\": {\"port\": 65530}"), ["group.port is 65530"]),
             (Self.file("\"log\": {\"segments\": 1}"), ["log.segments is 1"]),
             (Self.file().replacingOccurrences(of: "\"id\": 2", with: "\"id\": 3"), ["place 2", "id 3", "set it to 2"]),
+            (
+                Self.file().replacing(/"id": ([12])/) { "\"id\": \($0.1 == "1" ? 2 : 1)" },
+                ["place 1", "id 2", "sort the list by id"]
+            ),
             (Self.file().replacingOccurrences(of: "10.0.0.3", with: "10.0.0"), ["member 2", "\"10.0.0\""]),
             (Self.file().replacingOccurrences(of: "5f0d", with: "5g0d"), ["clusterID", "32 hexadecimal digits"]),
             (

@@ -146,9 +146,11 @@ extension Configuration {
         for (place, member) in members.enumerated() {
             let index = member.id
             guard founded != nil || !shards.isEmpty || index == place else {
+                // Another id would give a member the directory and the key of another.
+                let isShuffled = members.map(\.id).sorted() == Array(members.indices)
                 throw Self.invalid(
                     "members: the one at place \(place) has id \(index); ids count up from 0 in the order of the list: "
-                        + "set it to \(place)")
+                        + (isShuffled ? "sort the list by id" : "set it to \(place)"))
             }
             guard (0..<most).contains(index), place == 0 || index > members[place - 1].id else {
                 throw Self.invalid(

@@ -22,6 +22,9 @@ public enum DirectoryStage: Equatable, Sendable {
     case foreign(String)
 
     public init(of path: String) throws(StorageError) {
+        guard !path.isEmpty else {
+            throw StorageError(.unformatted, "the data directory is \"\"; a path is needed, such as /var/lib/trireme")
+        }
         let names = try DirectoryEntries.names(in: path) ?? []
         guard !names.isEmpty else {
             self = .new
@@ -130,7 +133,7 @@ extension DirectoryStage {
         case .new:
             return StorageError(
                 .unformatted,
-                "data directory \(path): not formatted. If this member has never run, start it once with --format. If it has run and its data is lost: "
+                "data directory \(path): not formatted. If this member has never run, start it once with --format. If it has run, check the path and the mount: "
                     + Advice.lostDirectory)
         case .unfinished, .prepared:
             return StorageError(

@@ -121,7 +121,8 @@ struct HostRecover: ParsableCommand {
         do {
             let version = try host.link().askAboutDirectory("recover-directory").joined()
             Terminal.say(
-                "The directory goes on from version \(version). Remove the lost hosts with trireme host remove.")
+                "The directory goes on from version \(version). If a host is lost for good, take it out with trireme host remove."
+            )
             if let registers = try? RegisterCopier(host: host.link(), allowsStale: false).contents() {
                 Terminal.say(
                     "Registers that the running hosts had: \(registers.values.count). Later changes and all others are lost."
