@@ -18,7 +18,7 @@ SHELL_SCRIPTS = $$(Tests/files -z | xargs -0 grep -lsE '^\#!.*bash') $$(Tests/fi
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing
 # Suites whose code runs in several threads.
-THREADED := TriremeTests\.|TriremeAdminTests|RespPortTests|LocalServerTests|TriremeTransportTests|TriremeBenchTests|RingDeviceTests
+THREADED := TriremeTests\.|TriremeAdminTests|ByzantineReplicaTests|RespPortTests|LocalServerTests|TriremeTransportTests|TriremeBenchTests|RingDeviceTests
 # Suites that take seconds in a debug build.
 QUICK := TriremeWireTests|TriremeCLITests|TriremeTuningTests|TriremeBenchTests|TriremeRuntimeTests|TriremeTransportTests|Section|CodecTests|TranscriptTests
 CORPUS := Tests/TriremeSimulatorTests/Corpus.txt

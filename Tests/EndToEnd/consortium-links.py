@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Examples/Consortium on four hosts, at an MTU of 1,500, with distance and loss: load, a lost disk, a link that fails one way, a frozen leader."""
+"""Examples/Consortium on four hosts, at an MTU of 1,500, with distance and loss: load, lost disks, slow links, a one-way link, a frozen leader."""
 
 import json
 import pathlib
@@ -37,6 +37,17 @@ def fill(members, what):
     return len(members)
 
 
+def lose_disk(network, host):
+    network.kill(host)
+    shutil.rmtree(network.folder / str(host))
+    return start(network, host, "--join")
+
+
+def shape(network, change):
+    for namespace in network.namespaces:
+        subprocess.run(["tc", "-n", namespace, "qdisc", *change.split()], check=True)
+
+
 def check(network):
     network.build(4, "2")
     folder = network.folder
@@ -48,14 +59,19 @@ def check(network):
     members = [start(network, host, "--format") for host in HOSTS]
     rounds = fill(members, "without loss")
 
+    # One answer with pieces of the snapshot now takes many timeouts.
+    assert members[0].ask(f"backup {folder}/backup").startswith("slot")
+    shape(network, "add dev eth0 root tbf rate 10mbit burst 70k limit 100k")
+    members[2] = lose_disk(network, 2)
+    demo.wait_for("member 2 votes again, over slow links", lambda: members[2].ask("status").startswith("member 2 is ready"))
+    shape(network, "del dev eth0 root")
+
     for source in HOSTS:
         for target in HOSTS:
             network.set_path(source, target, 1, 2)
     rounds += fill(members, "with 1 % of packets lost")
 
-    network.kill(3)
-    shutil.rmtree(folder / "3")
-    members[3] = start(network, 3, "--join")
+    members[3] = lose_disk(network, 3)
     rounds += fill(members[:3], "while member 3 recovers")
     demo.wait_for("member 3 votes again", lambda: members[3].ask("status").startswith("member 3 is ready"))
 
