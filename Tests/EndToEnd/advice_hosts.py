@@ -230,6 +230,10 @@ def pause_run_out(cluster: Hosts) -> None:
         for name in names:
             cluster.processes[name].send_signal(number)
 
+    # The command first waits for shards that may be lost. Its pause must still wait for a quorum after that, and not be refused.
+    cluster.stop(*cluster.hosts)
+    cluster.configure(refuseAfterMilliseconds=20_000)
+    cluster.start(*cluster.hosts)
     eventually("a transaction commits", transacts)
     cluster.written |= {"a": b"1", "b": b"1"}
     command = 9
