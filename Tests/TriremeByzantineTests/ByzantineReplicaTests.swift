@@ -69,14 +69,18 @@ import TriremeByzantineSimulator
         let firms = try Firms()
         var members = try await firms.found()
         defer { for member in members { member.stop() } }
-        for _ in 0..<10 { try await members[2].submit(.book(1)) }
+        let note = Array("a place to damage".utf8)
+        for _ in 0..<10 { try await members[2].submit(.book(1, note: note)) }
         members[2].stop()
-        let file = try #require(FileHandle(forWritingAtPath: "\(firms.folder)/2/log/00000000.segment"))
-        try file.seek(toOffset: 5 * 4_096 + 130)
+        // Timing decides where the records lie, so a fixed offset may hit padding.
+        let file = try #require(FileHandle(forUpdatingAtPath: "\(firms.folder)/2/log/00000000.segment"))
+        let place = try #require(try file.readToEnd()?.range(of: Data(note)))
+        try file.seek(toOffset: UInt64(place.lowerBound))
         try file.write(contentsOf: Data([1, 2, 3, 4, 5]))
         try file.close()
         members[2] = try await firms.start(2)
-        try await eventually { firms.hasLogged("may have lost votes") && firms.hasLogged("has recovered") }
+        try await eventually { firms.hasLogged("may have lost votes") }
+        try await eventually { firms.hasLogged("has recovered") }
         #expect(try await members[2].submit(.book(1)) == 11)
         members[2].stop()
         members[2] = try await firms.start(2)
