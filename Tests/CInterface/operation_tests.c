@@ -57,6 +57,7 @@ void test_remote_hold(void) {
     trireme_connect_options options = listening(c.replicas[0]);
     trireme_remote_hold *hold;
     WRONG(trireme_open_remote_hold(&options, "", TRIREME_EVENTS, 1 << 20, &hold, &error), "1 to 64 bytes");
+    WRONG(trireme_open_remote_hold(&options, "caf\xe9", TRIREME_EVENTS, 1 << 20, &hold, &error), "UTF-8");
     OK(trireme_open_remote_hold(&options, "billing", TRIREME_EVENTS, 1 << 20, &hold, &error));
     OK(trireme_keep_remote_hold(hold, NULL, -1, &error));
 

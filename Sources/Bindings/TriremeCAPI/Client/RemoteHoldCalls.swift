@@ -29,8 +29,11 @@ public func openRemoteHold(
     reporting(to: error) { () throws(TriremeError) in
         let result = try required(result, "hold")
         result.pointee = nil
+        guard let name = String(validatingCString: try required(name, "name")) else {
+            throw .argument("name is in another encoding; convert it to UTF-8")
+        }
         let hold = try RemoteHold(
-            required(text(name), "name"), of: FeedKind(number: feed), atMostBytes: Int(clamping: bound),
+            name, of: FeedKind(number: feed), atMostBytes: Int(clamping: bound),
             RemoteSettings(trireme_connect_options(from: options, "options")))
         result.pointee = Unmanaged.passRetained(hold).toOpaque()
     }
