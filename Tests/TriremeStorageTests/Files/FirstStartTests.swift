@@ -35,7 +35,7 @@ struct FirstStartTests {
         }
         try Data().write(to: URL(fileURLWithPath: "\(directory.path)/file"))
         #expect(code { () throws(StorageError) in try format("\(directory.path)/file/a/b") } == .io)
-        #expect(code { () throws(StorageError) in try format("") } == .io)
+        #expect(code { () throws(StorageError) in try format("") } == .unformatted)
     }
 
     @Test("whatever an interrupted first start has left, --format goes on with it, and a start without it refuses")
