@@ -59,7 +59,7 @@ def check(network):
     members = [start(network, host, "--format") for host in HOSTS]
     rounds = fill(members, "without loss")
 
-    # One answer with pieces of the snapshot now takes many timeouts.
+    # The backup forces a snapshot. At 10 Mbit/s, a donor needs many timeouts to answer one request for its pieces.
     assert members[0].ask(f"backup {folder}/backup").startswith("slot")
     shape(network, "add dev eth0 root tbf rate 10mbit burst 70k limit 100k")
     members[2] = lose_disk(network, 2)

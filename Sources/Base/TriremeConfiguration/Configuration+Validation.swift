@@ -146,7 +146,7 @@ extension Configuration {
         for (place, member) in members.enumerated() {
             let index = member.id
             guard founded != nil || !shards.isEmpty || index == place else {
-                // Another id would give a member the directory and the key of another.
+                // A member's directory and key belong to its id, so a shuffled list must keep its ids.
                 let isShuffled = members.map(\.id).sorted() == Array(members.indices)
                 throw Self.invalid(
                     "members: the one at place \(place) has id \(index); ids count up from 0 in the order of the list: "

@@ -101,7 +101,7 @@ struct FieldReader {
     mutating func u32() throws(Malformed) -> UInt32 { try bytes(4).loadUnaligned(as: UInt32.self).littleEndian }
     mutating func u64() throws(Malformed) -> UInt64 { try bytes(8).loadUnaligned(as: UInt64.self).littleEndian }
     mutating func sized() throws(Malformed) -> UnsafeRawBufferPointer { try bytes(Int(try u32())) }
-    /// Repairing what is not UTF-8 would make two names one, and two consumers would then share a hold.
+    /// Refuses invalid UTF-8. Replacing the invalid bytes could give two holds the same name.
     mutating func text() throws(Malformed) -> String {
         guard let text = String(validating: try sized(), as: UTF8.self) else {
             throw Malformed("a text is in another encoding, and must be UTF-8")

@@ -13,7 +13,7 @@ final class Inbox: Sendable {
         var local: [Request] = []
         /// Those that the member's thread has taken. A timeout or a stop ends them even while the service holds that thread.
         var taken: [Request] = []
-        /// No request ends before this, so most checks of the timeouts look at none that waits.
+        /// No request times out before this. Until then, the timer skips the waiting requests.
         var firstDeadline: UInt64 = .max
         var weight: Int = 0
         var batchBytes: Int = 0
