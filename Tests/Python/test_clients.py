@@ -203,6 +203,11 @@ class BlockingTests(Case):
         with self.fails(trireme.Error, Code.WRONG_CLUSTER):
             hold.keep(CommandPosition("f" * 32, 1, 0))
 
+    def test_the_name_of_a_hold_is_utf8_in_any_locale(self) -> None:
+        code = f"import trireme; trireme.Hold({ADDRESS!r}, 'caf\\xe9', bound_bytes=1 << 20, feed=trireme.Feed.COMMANDS).release()"
+        result = run_python(code, LC_ALL="C", PYTHONUTF8="0")
+        self.assertEqual((result.returncode, result.stderr), (0, ""))
+
     def test_the_newest_commands(self) -> None:
         self.client.submit(b"earlier")
         commands = self.client.subscribe(Start.NEWEST, feed=Feed.COMMANDS)

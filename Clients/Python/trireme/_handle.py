@@ -18,12 +18,13 @@ Completion = tuple[int, int, int, int, bytes, int, int, int, int]
 POLL_CAPACITY = 1024
 
 
-def c_text(name: str, value: str | os.PathLike[str] | None) -> bytes | None:
+def c_text(name: str, value: str | os.PathLike[str] | None, encoding: str | None = None) -> bytes | None:
+    """Without an `encoding`, it takes that of the locale, in which paths and the environment arrive."""
     if value is None:
         return None
     if not isinstance(value, (str, os.PathLike)):
         raise TypeError(f"{name} is a {type(value).__name__}; it must be a str")
-    encoded = os.fsencode(value)
+    encoded = os.fsencode(value) if encoding is None else os.fsdecode(value).encode(encoding, "surrogateescape")
     if b"\0" in encoded:
         raise ValueError(f"{name} contains a NUL character; remove it")
     return encoded

@@ -29,8 +29,8 @@ class _Calls:
         """Sends nothing yet. If more than `bound_bytes` follow the hold, the oldest entries are dropped."""
         self._pointer = ctypes.c_void_p()
         _library.check(
-            _library.load().trireme_open_remote_hold, ctypes.byref(options_of(checked(settings))), c_text("name", name), Feed(feed).value,
-            min(max(bound_bytes, 0), 2**63), ctypes.byref(self._pointer))
+            _library.load().trireme_open_remote_hold, ctypes.byref(options_of(checked(settings))), c_text("name", name, "utf-8"),
+            Feed(feed).value, min(max(bound_bytes, 0), 2**63), ctypes.byref(self._pointer))
         weakref.finalize(self, _free, self._pointer, os.getpid()).atexit = False
 
     def _call(self, name: str, timeout: float, *arguments: object) -> concurrent.futures.Future[None]:
