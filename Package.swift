@@ -256,7 +256,7 @@ let tests = layer(
     suite("TriremeShardsTests", "TriremeClientProtocol", "TriremeShards"),
     suite(
         "TriremeByzantineTests", "TriremeByzantine", "TriremeByzantineCore", "TriremeByzantineSimulator",
-        "TriremeEncryption",
+        "TriremeEncryption", "TriremeStorage",
         logging),
     suite("TriremeClientTests", "TriremeClient", "TriremeClientProtocol"),
     suite("TriremeStorageTests", "CTrireme", "ScriptedStorage", "TriremeCore", "TriremeStorage"),

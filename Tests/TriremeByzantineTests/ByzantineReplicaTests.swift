@@ -123,8 +123,36 @@ import TriremeByzantineSimulator
         try FileManager.default.removeItem(atPath: firms.folder + "/2")
         for id in 2...3 { members.append(try await firms.start(id, joins: true)) }
         _ = try? await members[0].submit(.book(1), timeout: .seconds(1))
-        try await eventually { members[0].status.stall?.contains("write a backup with allowStale") == true }
+        try await eventually {
+            members[0].status.stall?.contains("allowStale at the survivor with the highest") == true
+        }
         #expect(try await members[0].backup(to: firms.folder + "/backup", allowStale: true) > 0)
+    }
+
+    @Test func aBackupWithoutAQuorumSaysWhatItLacks() async throws {
+        let firms = try Firms()
+        let (members, path) = (try await firms.found(), firms.folder + "/backup")
+        defer { for member in members { member.stop() } }
+        let slot = try await members[0].backup(to: path + "1")
+        for member in members[2...] { member.stop() }
+        let message = await refusal { try await members[0].backup(to: path, timeout: .milliseconds(200)) }
+        #expect(message.contains("no backup was written") && message.contains("allowStale"))
+        let stale = try await members[0].backup(to: path, allowStale: true)
+        #expect(stale >= slot)
+        try await eventually { firms.hasLogged("lacks any command after slot \(stale),") }
+    }
+
+    @Test func onlyAMemberWithOtherSettingsIsBlamedForDroppedDatagrams() async throws {
+        let firms = try Firms()
+        var members = try await firms.found(0..<2)
+        defer { for member in members { member.stop() } }
+        members.append(try await firms.start(2, format: true, filter: nil) { $0.segments = 16 })
+        try await eventually { firms.hasLogged("member 2 is not heard, and datagrams") }
+        members.removeLast().stop()
+        // By now the last member has been silent for as long, and the first datagrams of its start are dropped too.
+        members.append(try await firms.start(3, format: true))
+        try await members[0].submit(.book(1))
+        #expect(!firms.hasLogged("member 3 is not heard"))
     }
 
     @Test func anOldCopyGivesNoStaleReadAndAMemberEndsWhenItsDirectoryGoes() async throws {
@@ -192,6 +220,8 @@ import TriremeByzantineSimulator
         #expect(
             await refusal { try await successors.start(0, First(), format: true, backup: backup) }.contains(
                 "cannot read the snapshot"))
+
+        #expect(await refusal { try await successors.start(0) }.contains("pass that backup too"))
 
         // The last member has no backup, and gets the state from the others.
         let next = try await successors.found(0..<3, backup: backup) + [successors.start(3, joins: true)]

@@ -4,6 +4,7 @@ import Testing
 import TriremeByzantine
 import TriremeByzantineCore
 import TriremeEncryption
+import TriremeStorage
 
 @Suite struct ByzantineSetupTests {
     private static let mistakes: [(String, @Sendable (inout Configuration) -> Void)] = [
@@ -38,6 +39,20 @@ import TriremeEncryption
             try await ByzantineReplica(configuration, id: 0, dataDirectory: "", format: format, service: Accounts())
         }
         #expect(message.contains("the data directory is \"\"; a path is needed"))
+        extendLifetime(firms)
+    }
+
+    @Test(.enabled(if: FileSystem.inMemory(beneath: "/dev/shm") != nil))
+    func aDirectoryInMemoryIsToldOnlyOfOfferedSettings() async throws {
+        let (firms, directory) = (try Firms(), "/dev/shm/trireme-firms-\(UUID().uuidString)")
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        var configuration = firms.configuration
+        configuration.keyFile = firms.folder + "/0.key"
+        let message = await refusal {
+            try await ByzantineReplica(
+                configuration, id: 0, dataDirectory: directory, format: true, service: Accounts())
+        }
+        #expect(message.contains("choose a directory on a disk; allowMemoryFileSystem"))
         extendLifetime(firms)
     }
 

@@ -22,7 +22,7 @@ public struct ByzantineBackup: Sendable {
     public init(path: String, of configuration: Configuration) throws(TriremeError) {
         let keys = ClusterKeys(try configuration.publicKeys(), own: nil)
         func refusal(_ reason: String) -> TriremeError {
-            TriremeError(.invalidArgument, "the backup \(path.printable) \(reason)")
+            TriremeError(.invalidArgument, "the backup \"\(path.printable)\" \(reason)")
         }
         guard let bytes = try SmallFile(path: path).read(code: .invalidArgument) else {
             throw refusal("does not exist: check its path")
@@ -49,6 +49,15 @@ public struct ByzantineBackup: Sendable {
         (cluster, self.snapshot) = (configuration.clusterID, snapshot)
     }
 
+    static func timedOut(needsQuorum: Bool) -> TriremeError {
+        TriremeError(
+            .unavailable,
+            needsQuorum
+                ? "no quorum has signed a snapshot in time, so no backup was written: see the member's status, and pass a longer timeout, or allowStale if the quorum is lost for good"
+                : "this member has not answered in time, so no backup was written: pass a longer timeout, or try another member"
+        )
+    }
+
     static func refuseExisting(_ path: String) throws(TriremeError) {
         do { try Backup.checkNew(path) } catch { throw TriremeError(.invalidArgument, error.description.printable) }
     }
@@ -57,7 +66,8 @@ public struct ByzantineBackup: Sendable {
         // Another backup may have got the name while this one waited for its quorum.
         try refuseExisting(path)
         do { try BackupWriter.write([MemberCoding.head(of: snapshot, terms), snapshot.state], to: path) } catch {
-            let advice = error.code == .full ? "" : ": name a new file in a readable and writable folder"
+            let hasAdvice = error.code == .full || error.description.contains("name a new file")
+            let advice = hasAdvice ? "" : ": name a new file in a readable and writable folder"
             throw TriremeError(.storage, error.description.printable + advice, cause: error)
         }
     }

@@ -61,7 +61,8 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
             Result { () throws(TriremeError) in try MemberSetup(configuration, id: id, types: types, versions: versions)
             }
         }.get()
-        try ReplicaHost.checkFileSystem(configuration, dataDirectory: dataDirectory, logDevice: nil, logger: logger)
+        try ReplicaHost.checkFileSystem(
+            configuration, dataDirectory: dataDirectory, logDevice: nil, logger: logger, offersMemory: false)
         for member in setup.configuration.members where IPv4.parse(member.address) == nil {
             logger.warning(
                 "members: \"\(member.address)\" cannot be looked up, so member \(member.id) is not heard until the next start"
@@ -233,24 +234,45 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
         async throws(TriremeError) -> UInt64
     {
         try ByzantineBackup.refuseExisting(path)
+        let snapshot = allowStale ? try await storedSnapshot(timeout: timeout) : try await newSnapshot(timeout: timeout)
+        let terms = shared.setup.terms
+        try await awayFromTasks {
+            Result { () throws(TriremeError) in try ByzantineBackup.write(snapshot, terms, to: path) }
+        }.get()
+        return snapshot.slot
+    }
+
+    private func storedSnapshot(timeout: Duration) async throws(TriremeError) -> Snapshot {
+        let outcome = try await askForSnapshot(isNew: false, timeout: timeout)
+        guard let snapshot = outcome.snapshot, !snapshot.checkpoint.isFounding else {
+            throw TriremeError(
+                .unavailable, "this member has no signed snapshot, so no backup was written: try another member")
+        }
+        shared.log(
+            .warning,
+            "a stale backup lacks any command after slot \(snapshot.slot), and this member has reached slot \(outcome.position.slot): "
+                + "if a quorum can run again, write a backup without allowStale")
+        return snapshot
+    }
+
+    private func newSnapshot(timeout: Duration) async throws(TriremeError) -> Snapshot {
         let end = ContinuousClock.now + timeout
-        var outcome = try await run(.snapshot(isNew: !allowStale), timeout: timeout)
-        let first = allowStale ? 0 : outcome.position.slot
+        var outcome = try await askForSnapshot(isNew: true, timeout: timeout)
+        let first = outcome.position.slot
         while true {
             if let snapshot = outcome.snapshot, snapshot.slot >= first, !snapshot.checkpoint.isFounding {
-                let terms = shared.setup.terms
-                try await awayFromTasks {
-                    Result { () throws(TriremeError) in try ByzantineBackup.write(snapshot, terms, to: path) }
-                }.get()
-                return snapshot.slot
+                return snapshot
             }
             // Members ignore a request that comes soon after a snapshot.
             try? await Task.sleep(for: .milliseconds(50))
-            guard .now < end, !allowStale else {
-                throw TriremeError(
-                    .unavailable, "no quorum has signed a snapshot, so no backup was written: see the member's status")
-            }
-            outcome = try await run(.snapshot(isNew: true), timeout: end - .now)
+            guard .now < end else { throw ByzantineBackup.timedOut(needsQuorum: true) }
+            outcome = try await askForSnapshot(isNew: true, timeout: end - .now)
+        }
+    }
+
+    private func askForSnapshot(isNew: Bool, timeout: Duration) async throws(TriremeError) -> Request.Outcome {
+        do { return try await run(.snapshot(isNew: isNew), timeout: timeout) } catch {
+            throw error.code == .unavailable ? ByzantineBackup.timedOut(needsQuorum: isNew) : error
         }
     }
 

@@ -57,7 +57,7 @@ func serve(_ words: [String]) async throws(TriremeError) {
     let replica = try await ByzantineReplica(
         Configuration(file: words[1]), id: id, dataDirectory: words[3], format: restores || options == ["--format"],
         joins: options == ["--join"], backup: backup, service: Ledger(), onFailure: { fail($0.message) })
-    say("started")
+    say(backup.map { "started from slot \($0.slot)" } ?? "started")
     while let line = readLine() {
         let words = line.split(whereSeparator: \.isWhitespace).map(String.init)
         do { say(try await answer(words, at: replica)) } catch { say("error: \(error)") }

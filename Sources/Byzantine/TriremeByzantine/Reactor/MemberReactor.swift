@@ -115,7 +115,11 @@ final class MemberReactor {
     private static func storing<Value>(_ body: () throws(StorageError) -> Value) throws(TriremeError) -> Value {
         do { return try body() } catch {
             let refusal = TriremeError(RuntimeError(error))
-            throw TriremeError(refusal.code, Wording.library().of(refusal.message), cause: error)
+            // With format alone, founders that were all interrupted would begin with an empty state.
+            let advice =
+                error.code == .unformatted && refusal.message.contains("--format")
+                ? ". If this member has never run and its cluster begins with a backup, pass that backup too" : ""
+            throw TriremeError(refusal.code, Wording.library().of(refusal.message) + advice, cause: error)
         }
     }
 

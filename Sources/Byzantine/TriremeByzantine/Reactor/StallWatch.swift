@@ -20,7 +20,7 @@ struct StallWatch {
         guard report.now - (since ?? 0) > limitMicroseconds else { return nil }
         if report.members.count(where: \.isRecovering) > faults {
             return
-                "too many members have lost their disks: write a backup with allowStale at a survivor, and found a new cluster from it"
+                "too many members have lost their disks: write a backup with allowStale at the survivor with the highest stable slot, and found a new cluster from it; the commands after that slot are lost"
         }
         if report.isFetchingSnapshot { return "it fetches a snapshot" }
         if report.members.count(where: \.hasOtherState) > faults {

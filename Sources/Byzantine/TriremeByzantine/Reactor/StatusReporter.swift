@@ -6,12 +6,14 @@ struct StatusReporter {
     private static let everyNanoseconds: UInt64 = 20_000_000
     /// A liar can cause some lines again and again. Each of those comes at most so often.
     private static let repeatNanoseconds: UInt64 = 60_000_000_000
+    /// A series of dropped datagrams is long after this time, and a pause of this time ends it.
+    private static let seriesNanoseconds: UInt64 = 3_000_000_000
 
     private let shared: MemberShare
     private var last: ByzantineStatus
     private var stalls: StallWatch
-    /// When each member was last heard, or else this member's first report.
-    private var heardAt: [Int: UInt64] = [:]
+    /// For each member that is not heard, when its link dropped the first and the last datagram of a series.
+    private var drops: [Int: (first: UInt64, last: UInt64)] = [:]
     private var untimelySlot: UInt64 = 0
     private var dueAt: UInt64 = 0
     private var quietUntil: [String: UInt64] = [:]
@@ -87,10 +89,7 @@ struct StatusReporter {
                     "invalid \(member.id)",
                     "member \(member.id) sends invalid messages (\(member.invalidMessages) so far), which are dropped")
             }
-            let since = member.isHeard ? now : heardAt[member.id] ?? now
-            heardAt[member.id] = since
-            // Some are dropped whenever a member starts.
-            if now - since > 3_000_000_000, member.droppedDatagrams > former?.droppedDatagrams ?? 0 {
+            if keepsDropping(member, formerCount: former?.droppedDatagrams ?? 0) {
                 warnRarely(
                     "dropped \(member.id)",
                     "member \(member.id) is not heard, and datagrams on its link are dropped: compare clusterID, the public keys, the addresses, batchBytes, log and the service's types with its own"
@@ -99,6 +98,15 @@ struct StatusReporter {
                 warnRarely("silent \(member.id)", "member \(member.id) is silent")
             }
         }
+    }
+
+    /// Some datagrams are dropped whenever a member starts, so only a long series counts.
+    private mutating func keepsDropping(_ member: ByzantineStatus.Member, formerCount: UInt64) -> Bool {
+        if member.isHeard || now - (drops[member.id]?.last ?? now) > Self.seriesNanoseconds { drops[member.id] = nil }
+        guard !member.isHeard, member.droppedDatagrams > formerCount else { return false }
+        let first = drops[member.id]?.first ?? now
+        drops[member.id] = (first, now)
+        return now - first > Self.seriesNanoseconds
     }
 
     private mutating func warnRarely(_ subject: String, _ line: String) {
