@@ -105,14 +105,15 @@ race-test: test-setup
 	@for module in .build_thread/release/Trireme*.build; do grep -qs __tsan_func_entry $$module/*.o || echo "not checked for races: $$(basename $$module .build)"; done
 	$(FEW_AT_ONCE) TSAN_OPTIONS="allocator_may_return_null=1 suppressions=$(CURDIR)/Tests/thread-sanitizer.txt" \
 	  .build_thread/release/triremePackageTests.xctest --testing-library swift-testing --filter '$(or $(FILTER),$(THREADED))' --skip 'FaultTests|FirstCommandAtOnce|SwapsItsDictionary'
-# In three parts, since a test's time limit also runs while it waits for its turn.
+# In parts, since a test's time limit also runs while it waits for its turn. Behind tests that compute, it waits again at each await.
 MODELS := ^Trireme(Core|Explorer|Simulator)Tests\.
 UNDER_ADDRESS = $(FEW_AT_ONCE) ASAN_OPTIONS=allocator_may_return_null=1:detect_leaks=0:suppressions=Tests/address-sanitizer.txt TRIREME_CORE_SEEDS=50 \
   .build_address/release/triremePackageTests.xctest --testing-library swift-testing $(if $(FILTER),,--skip 'everySite|StateTests|ExplorerTests|SeedsEndWell|seedsThatOnceFailed')
 memory-test: test-setup
 	Tools/build "the suites" --build-tests --sanitize address --scratch-path .build_address
 	$(UNDER_ADDRESS) --filter '$(or $(FILTER),^TriremeTests\.)'
-	$(if $(FILTER),,$(UNDER_ADDRESS) --skip '^TriremeTests\.|$(MODELS)')
+	$(if $(FILTER),,$(UNDER_ADDRESS) --filter '^TriremeAdminTests\.')
+	$(if $(FILTER),,$(UNDER_ADDRESS) --skip '^Trireme(Admin)?Tests\.|$(MODELS)')
 	$(if $(FILTER),,$(UNDER_ADDRESS) --filter '$(MODELS)')
 
 # Inputs that libFuzzer makes up, for everything that takes bytes from outside: make fuzz SECONDS=600 [DECODER=resp].
