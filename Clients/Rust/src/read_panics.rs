@@ -1,6 +1,9 @@
 //! Keeps the report of a panic in `answer` from waiting for stderr.
 //!
 //! Any client can cause such panics as often as it likes. Rust's own hook would fill a pipe that nobody reads, and then stop the replica.
+
+// The clippy of Rust 1.63 objects to what `thread_local!` expands to.
+#![allow(clippy::declare_interior_mutable_const)]
 use std::cell::Cell;
 use std::os::raw::{c_int, c_short, c_ulong};
 use std::panic;
