@@ -47,6 +47,8 @@ import TriremeRuntime
 
     /// A counter whose state takes a third of a second to take back.
     private struct Slow: StateMachine {
+        /// A restore waits for it, since a busy machine may take long until it asks whether the start goes on.
+        var gate: DispatchSemaphore?
         var count: UInt64 = 0
         var digest: UInt64 { count }
         mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
@@ -60,6 +62,8 @@ import TriremeRuntime
         func snapshot(to writer: inout SnapshotWriter) throws { try writer.write(count) }
         mutating func restore(from reader: inout SnapshotReader) throws {
             count = try reader.read()
+            guard let gate else { return }
+            _ = gate.wait(timeout: .now() + 60)
             usleep(300_000)
         }
     }
@@ -89,12 +93,14 @@ import TriremeRuntime
         replica!.stop()
         replica = nil
         let asked = Mutex(0)
+        let gate = DispatchSemaphore(value: 0)
         let error = #expect(throws: TriremeError.self) {
             _ = try ReplicaHost.start(
                 cluster.configuration, replica: 0, dataDirectory: path, format: false,
-                machine: StateMachines(Slow()), countersPath: path + "/counters",
+                machine: StateMachines(Slow(gate: gate)), countersPath: path + "/counters",
                 goesOn: { _ in
                     asked.withLock { $0 += 1 }
+                    gate.signal()
                     return false
                 })
         }
