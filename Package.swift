@@ -65,7 +65,8 @@ let engine = layer(
     module("TriremeStorage", "CTrireme", "TriremeCore"),
     module("TriremeTransport", "CTrireme", "TriremeCore"),
     module(
-        "TriremeRuntime", "CTrireme", "TriremeCore", "TriremeStateMachine", "TriremeStorage", "TriremeTransport", lz4),
+        "TriremeRuntime", "CTrireme", "TriremeCore", "TriremeRequests", "TriremeStateMachine", "TriremeStorage",
+        "TriremeTransport", lz4),
     module(
         "TriremeExecution", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRuntime", "TriremeSchema",
         "TriremeStateMachine",

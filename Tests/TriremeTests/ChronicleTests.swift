@@ -35,6 +35,14 @@ private func wellReport() -> ReplicaReport {
         for _ in 0..<1_000 { #expect(lines(wellReport()).isEmpty) }
     }
 
+    @Test mutating func anOverloadIsToldWhenItBeginsAndEnds() {
+        _ = lines(wellReport())
+        var report: ReplicaReport = wellReport()
+        report.isOverloaded = true
+        let told: [LogLine] = lines(report) + lines(report) + lines(wellReport())
+        #expect(told.map { $0.text.prefix(14) } == ["overload: clie", "overload: over"])
+    }
+
     @Test mutating func aWrongClockIsToldOnceItLastsAndWhenItIsRight() {
         _ = lines(wellReport())
         var report = wellReport()

@@ -10,9 +10,10 @@ final class HandReactor {
     let gateway: ClientGateway
     private(set) var now: UInt64 = 0
 
-    init(own: Int = 64, windowBatches: Int = 8, wake: @escaping @Sendable () -> Void = {}) {
+    init(own: Int = 64, windowBatches: Int = 8, wake: @escaping @Sendable () -> Void = {}, clock: (() -> UInt64)? = nil)
+    {
         pool = BufferPool(batchBytes: 4_096, own: own, receive: 4, reserve: 4)
-        gateway = ClientGateway(pool: pool, windowBatches: windowBatches, wake: wake)
+        gateway = ClientGateway(pool: pool, windowBatches: windowBatches, wake: wake, clock: clock)
     }
 
     func take(mustSeal: Bool = true) -> Submission? {

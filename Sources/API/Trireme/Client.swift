@@ -68,7 +68,7 @@ public struct Client: ~Copyable, @unchecked Sendable {
     /// - Parameters:
     ///   - command: its bytes; copied before the call returns.
     ///   - tag: comes back with the reply.
-    /// - Throws: ``TriremeError/Code/overloaded`` when as many commands are outstanding as may be (fewer after long replies), or no buffer is free: poll and
+    /// - Throws: ``TriremeError/Code/overloaded`` when as many commands are outstanding as may be (fewer after long or late replies), or no buffer is free: poll and
     ///   try again. ``TriremeError/Code/commandTooLarge`` beyond ``Configuration/maximumCommandBytes``. ``TriremeError/Code/diskFull`` while the
     ///   replica's log has no room, since its disk is full. ``TriremeError/Code/damagedLog`` while the
     ///   replica can execute nothing, since something that comes before this command is lost. ``TriremeError/Code/unavailable`` while it

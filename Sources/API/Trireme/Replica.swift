@@ -162,7 +162,8 @@ public final class Replica: Sendable {
     ///     way: two commands of different classes are ordered only where one is submitted after the other's reply. A class takes
     ///     one of the replica's 64 clients, from its first command on.
     ///   - whenFull: what to do while the replica has no room.
-    ///   - timeout: how long to wait for the reply, room included; `nil`: as long as it takes.
+    ///   - timeout: how long to wait for the reply, room included; `nil`: as long as it takes. The wait for room ends sooner if the
+    ///     reply would come too late.
     /// - Throws: ``TriremeError`` `overloaded` (with `.fail`, or when a class finds no client left), `commandTooLarge`,
     ///   `unattainableDurability`, `diskFull`, `damagedLog`, `unavailable`, `stopped`; `notSubmitted` when the task was cancelled or the time was
     ///   up before the replica took the command; or `outcomeUnknown` when either happened later, and when the replica ended, or found that

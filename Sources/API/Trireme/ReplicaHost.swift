@@ -173,6 +173,7 @@ package final class ReplicaHost: Sendable {
                         pool: pool, windowBatches: options.engine.inFlightMaximum,
                         retainedBuffers: options.engine.retainedOwn, wake: { waker.wake() })
                     gateway.budget = budget
+                    gateway.overload = Overload(refuseAfterNanoseconds: options.engine.refuseAfterNanoseconds)
                     (gateway.agents.record, gateway.agents.tell) = (calls.record(ofThread: 0), log.tell)
                     gateway.refusals = schemas.board.map { RefusalFilter($0.types) }
                     made.clients = gateway

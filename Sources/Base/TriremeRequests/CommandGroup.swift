@@ -15,6 +15,7 @@ package final class CommandGroup: Sendable {
         /// Those that it has taken, and that have no outcome.
         var inFlight: RangeSet<Int> = RangeSet()
         var isOver: Bool = false
+        var timesOutAt: UInt64 = .max
         var waiter: UnsafeContinuation<Void, Never>?
     }
 
@@ -30,6 +31,7 @@ package final class CommandGroup: Sendable {
     /// - Parameter start: hands the group to a ``GroupQueue``.
     package func outcomes(timeout: Duration?, start: (CommandGroup) -> Void) async -> GroupOutcomes {
         if commands.count == 0 || timeout.map({ $0 <= .zero }) == true { abandon(Self.late) }
+        if let timeout { state.withLock { $0.timesOutAt = monotonicNanoseconds() + timeout.wholeNanoseconds } }
         let timer = timeout.map(startTimer)
         defer { timer?.cancel() }
         await withTaskCancellationHandler {
@@ -59,6 +61,17 @@ package final class CommandGroup: Sendable {
 
     /// Fails the commands that no client has taken.
     package func refuse(_ error: TriremeError) { change { refuseRest(error, in: &$0) } }
+
+    /// Fails all commands if none has left and the timeout comes before this time. Returns how many it has failed.
+    func refuse(ifDueBefore time: UInt64) -> Int {
+        var count: Int = 0
+        change { state in
+            guard state.offered == 0, state.timesOutAt < time else { return }
+            count = commands.count
+            refuseRest(.commandWouldBeLate, in: &state)
+        }
+        return count
+    }
 
     var isOver: Bool { state.withLock { $0.isOver } }
 

@@ -42,6 +42,17 @@ package final class GroupQueue {
         }
     }
 
+    /// Refuses the next groups if they time out before this time. Returns how many commands they had.
+    @discardableResult package func refuse(dueBefore time: UInt64) -> Int {
+        var count: Int = 0
+        while !waiting.isEmpty {
+            count += waiting[0].refuse(ifDueBefore: time)
+            guard waiting[0].isOver else { break }
+            waiting.popFirst()
+        }
+        return count
+    }
+
     package func refuseWaiting(_ error: TriremeError) {
         while let group = waiting.popFirst() { group.refuse(error) }
     }

@@ -243,6 +243,8 @@ public protocol Gateway: AnyObject {
     var hasRepliesToMove: Bool { get }
     /// Whether a client has a command whose outcome is not in its ring yet.
     var hasWaitingClients: Bool { get }
+    /// Requests that were refused because they would have waited too long.
+    var refusedByOverload: UInt64 { get }
     /// Clients whose replies have come are woken, once each. It is called at the end of each turn, and earlier for a reply that should not wait.
     func turnEnded()
     /// The log takes no commands, since the disk has no room for the snapshot that would free it: clients hear so, and what waits to be
@@ -291,6 +293,7 @@ extension Gateway {
     public func isEmpty(now: UInt64) -> Bool { false }
     public var hasRepliesToMove: Bool { false }
     public var hasWaitingClients: Bool { false }
+    public var refusedByOverload: UInt64 { 0 }
     public func copied(_ reach: CopyReach) {}
     public func tell(diskIsFull: Bool) {}
     public func tell(isStoppedByDamage: Bool) {}

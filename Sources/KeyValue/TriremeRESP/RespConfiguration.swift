@@ -1,6 +1,7 @@
 // The bounds of the RESP front end, each with its unit and its reason.
 import Trireme
 import TriremeKeyValue
+import TriremeRuntime
 
 /// Settings of a ``RespServer``.
 package struct RespConfiguration: Sendable {
@@ -11,6 +12,8 @@ package struct RespConfiguration: Sendable {
     /// Set where the replica is one of a shard, and so a node of a Redis Cluster.
     package var node: RespClusterNode?
     package var admission: AdmissionPolicy = AdmissionPolicy()
+    /// That of the replica. By default, commands wait for room without a bound.
+    package var overload: Overload = Overload()
     var restrictsAccess: Bool { access.map { $0.needsUsers || $0.serverTLS != nil } ?? false }
     /// Commands of one connection that are on their way; then its socket is not read until some have been answered. More than
     /// any benchmark's pipeline, so that it binds only who sends without end.

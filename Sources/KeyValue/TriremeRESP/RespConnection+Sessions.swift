@@ -60,6 +60,7 @@ extension RespConnection {
     }
 
     private func submit(_ control: SessionControl, _ request: RespSessions.Request, _ envelope: Envelope) -> Bool {
+        if pipeline.isRefused { return refuseForOverload() }
         var envelope = envelope
         envelope.isControl = true
         sessions.current = (request, envelope)

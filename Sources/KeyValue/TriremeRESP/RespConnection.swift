@@ -37,6 +37,7 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
     @exclusivity(unchecked) private var skip = RespSkip()
     @exclusivity(unchecked) private var share = RespLargeInput.Share()
     @exclusivity(unchecked) private var backoff = RespBackoff()
+    @exclusivity(unchecked) private(set) var pipeline: RespPipeline = RespPipeline()
     @exclusivity(unchecked) private var stop = RespStop.none
     @exclusivity(unchecked) private var isWaitingForRead = false
     /// Whether the socket takes what is written, up to the low-water mark of what waits.
@@ -81,6 +82,9 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
     /// Whether the loop has memory for a command or a transaction that is larger than a batch.
     var takesLarge: Bool { loop.largeInput.hasRoom(for: share) }
     var outstanding: Int { Int(submitted &- completed) }
+    /// Set while an overload may refuse its pipeline.
+    var waitingSince: UInt64? { isClosed || owesReply ? nil : pipeline.waitingSince(nextNumber: submitted) }
+    private var readsAhead: Bool { pipeline.readsAhead(nextNumber: submitted, inputBytes: inputBytes) }
     var nextTag: UInt64 { UInt64(index) << 32 | UInt64(submitted) }
 
     init(_ loop: RespLoop, index: Int, id: UInt64) {
@@ -107,6 +111,7 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
         if unread.counted > 0 { noteUnread(inputBytes: bytes.readableBytes) }
         if input.readableBytes == 0 {
             input = bytes
+            if !owesReply { pipeline = RespPipeline(firstNumber: submitted) }
         } else {
             input.discardReadBytes()
             input.writeBuffer(&bytes)
@@ -212,7 +217,10 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
             guard !isClosed else { return }
             if ending.isPassing, !owesReply { return passOn() }
             // Its turn will come.
-            if isWaitingForSink, ending.takesCommands { return write() }
+            if isWaitingForSink, ending.takesCommands {
+                if readsAhead { read() }
+                return write()
+            }
             if stop == .none || hasRoom {
                 stop = .none
                 process()
@@ -226,12 +234,33 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
         } while hasRoom && (stop == .client || stop == .copies && outstanding == 0)
         if stop == .sink, !isWaitingForSink {
             isWaitingForSink = true
+            pipeline.noteWaiting(inputBytes: inputBytes, now: loop.eventLoop.now.uptimeNanoseconds)
             loop.waitForSink(self)
+            if readsAhead { read() }
         }
         // This finds out whether it is still writing.
         if unread.isFull, !unread.isStillWriting, inputBytes < 1 << 20, !loop.replyRoom.isScarce { read() }
         // Input that will not run is discarded, since its client may read no reply until it has written all.
         if stop == .none && takesCommands || !ending.takesCommands { read() }
+    }
+
+    /// Refuses the commands that have come. If more of their pipeline may follow, the connection ends, so that none of it is executed.
+    func refusePipeline() {
+        guard waitingSince != nil else { return resume() }
+        let isWhole: Bool = readsAhead || ending.isInputClosed
+        pipeline.refuse()
+        backoff = RespBackoff()
+        resume()
+        guard !isWhole else { return }
+        ending.stopTakingCommands()
+        resume()
+    }
+
+    /// Answers a command of a refused pipeline.
+    func refuseForOverload() -> Bool {
+        loop.configuration.overload.count(refused: 1)
+        noteRefusal()
+        return refuse(RespError.overloaded)
     }
 
     private func write() {
@@ -315,6 +344,7 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
             gather(loop.encoder.command)
             return true
         }
+        if pipeline.isRefused { return refuseForOverload() }
         let bytes = loop.encoder.command.count
         guard bytes <= loop.commandBytesMaximum else {
             noteRefusal()

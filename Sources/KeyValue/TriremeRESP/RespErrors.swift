@@ -48,6 +48,8 @@ enum RespError {
         "-ERR Client names cannot contain spaces, newlines or special characters.\r\n"
     /// Certainly not executed: to be tried again, here later or at another replica now.
     static let refused: StaticString = "-TRYAGAIN this replica takes no commands now; the command was not executed\r\n"
+    static let overloaded: StaticString =
+        "-TRYAGAIN the command was not executed, since this replica is overloaded and had no room for it in time: retry after a pause, or lower the load\r\n"
     static let diskFull: StaticString =
         "-TRYAGAIN this replica's disk is full; the command was not executed: free some room there, or ask another replica\r\n"
     /// Not `TRYAGAIN`, which libraries take as leave to send the command once more.

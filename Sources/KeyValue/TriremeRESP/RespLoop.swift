@@ -63,6 +63,10 @@ package final class RespLoop: @unchecked Sendable {
     var closingCount: Int { closing.count }
     @exclusivity(unchecked) private var touched: [RespConnection] = []
     @exclusivity(unchecked) private var waiting = RespQueue()
+    private var shedder: LoadShedder
+    private var isReviewPlanned: Bool = false
+    /// As of the last review.
+    private var isShedding: Bool = false
     let replyRoom: RespReplyRoom
     let forecast: KeyValueForecast
 
@@ -75,6 +79,7 @@ package final class RespLoop: @unchecked Sendable {
         self.configuration = configuration
         self.shared = shared
         self.logger = logger
+        shedder = LoadShedder(configuration.overload)
         hasShards = configuration.node != nil
         (replyRoom, forecast) = (RespReplyRoom(configuration), KeyValueForecast(configuration.figures))
         table = RespCommandTable(hasShards: hasShards)
@@ -245,6 +250,28 @@ package final class RespLoop: @unchecked Sendable {
     func waitForSink(_ connection: RespConnection) {
         waiting.add(connection)
         planRetry()
+        planReview()
+    }
+    private func planReview() {
+        guard !waiting.isEmpty || isShedding, !isClosed, !exchange(&isReviewPlanned, with: true) else { return }
+        eventLoop.scheduleTask(in: .milliseconds(20)) {
+            self.isReviewPlanned = false
+            self.shed()
+            self.planReview()
+        }
+    }
+    /// Refuses the pipelines that have waited too long. During an overload, a client that sends no more has probably left, so it is refused at once.
+    private func shed() {
+        let now: UInt64 = eventLoop.now.uptimeNanoseconds
+        let candidates: [RespConnection] = waiting.all.filter { $0.waitingSince != nil }
+        let overdue: Set<Int> = Set(shedder.review(waitingSince: candidates.compactMap(\.waitingSince), now: now))
+        isShedding = shedder.isShedding(now: now)
+        guard isShedding else { return }
+        let refused: [RespConnection] = candidates.indices
+            .filter { overdue.contains($0) || candidates[$0].ending.isInputClosed }.map { candidates[$0] }
+        for connection in refused { connection.isWaitingForSink = false }
+        waiting.removeAll { !$0.isWaitingForSink }
+        for connection in refused { connection.refusePipeline() }
     }
     private func planRetry() {
         guard !waiting.isEmpty, !waiting.isRetryPlanned else { return }
@@ -264,8 +291,8 @@ package final class RespLoop: @unchecked Sendable {
                 waiting.removeFirst()
                 continue
             }
-            // There is no room again. Who got some of it goes to the end.
-            if connection.submitted != before { waiting.moveFirstToEnd() }
+            // There is no room again. Who got some of it goes to the end. In an overload, that would make every pipeline late.
+            if connection.submitted != before, !isShedding { waiting.moveFirstToEnd() }
             break
         }
         waiting.isBeingServed = false

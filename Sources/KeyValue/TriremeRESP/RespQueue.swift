@@ -11,6 +11,7 @@ struct RespQueue {
 
     var isEmpty: Bool { next == connections.count }
     var first: RespConnection? { isEmpty ? nil : connections[next] }
+    var all: ArraySlice<RespConnection> { connections[next...] }
     /// Whether a command that comes now has to wait behind others.
     @inline(__always) var mustWait: Bool { !isBeingServed && next < connections.count }
 
@@ -23,6 +24,9 @@ struct RespQueue {
         guard isEmpty || next >= 1_024 else { return }
         connections.removeFirst(next)
         next = 0
+    }
+    mutating func removeAll(where isGone: (RespConnection) -> Bool) {
+        (connections, next) = (all.filter { !isGone($0) }, 0)
     }
     mutating func moveFirstToEnd() {
         connections.append(connections[next])

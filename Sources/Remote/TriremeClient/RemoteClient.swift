@@ -50,6 +50,7 @@ public final class RemoteClient: @unchecked Sendable {
     public var replica: String? { endpoint?.description }
     var endpoint: Endpoint? { connector.replica }
     package var map: ShardMap? { connector.map }
+    func unanswered(in queue: RequestQueue) -> Int { conversation.unanswered(in: queue) }
     var toldSchema: ServiceSchema.Stored? { connector.toldSchema }
     /// The outstanding tags that later requests must not pass.
     package var outstandingInOrder: Int { conversation.outstanding - conversation.lockWaiterCount }

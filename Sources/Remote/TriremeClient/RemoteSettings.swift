@@ -35,6 +35,7 @@ public struct RemoteSettings: Sendable {
     /// Whether the client opens a new session when its own has expired. Otherwise all later commands get `sessionEnded`.
     public var renewsSession: Bool = true
     /// The client leaves a replica that is silent for so long: 250 ms or more. The replica speaks three times within that.
+    /// A client for tasks keeps only as many requests in flight as the cluster answers in this time, or in 1 s if that is longer.
     public var silenceTimeout: Duration = .seconds(1)
     /// Requests fail once no replica has answered any of their kind for so long. Subscriptions end after so long without a ready replica. `nil`: never.
     public var timeout: Duration? = .seconds(30)

@@ -174,6 +174,7 @@ final class ListenerLoop: @unchecked Sendable {
     private func tick(_ now: UInt64) {
         accept(true)
         ticks += 1
+        served?.requests?.shed(among: connections.values, now: now).forEach(touch)
         guard !connections.isEmpty else {
             outputWasLowAt = now
             return
@@ -268,6 +269,10 @@ final class ListenerLoop: @unchecked Sendable {
             } else if let requests = served?.requests {
                 try read(from: connection) { (message) throws(Malformed) in try requests.take(message, from: connection)
                 }
+                // What is still in the socket has waited too.
+                if connection.refusedQueue != nil, stream.input.isEmpty, !stream.isReadable {
+                    connection.refusedQueue = nil
+                }
             } else if let registers = signpost?.registers {
                 try read(from: connection) { (message) throws(Malformed) in
                     try registers.take(message, from: connection, mailbox)
@@ -299,8 +304,9 @@ final class ListenerLoop: @unchecked Sendable {
         let unsent = connection.unsentBytes
         outputBytes += unsent - exchange(&connection.countedOutput, with: unsent)
         let reads = !connection.isHeld && connection.stage != .checking
-        // The reads of a held connection must be withdrawn as soon as its client leaves.
-        let input = reads ? EPOLLIN.rawValue : connection.hasReadsInFlight ? EPOLLRDHUP.rawValue : 0
+        // The reads of a held connection must be withdrawn as soon as its client leaves. Nor should it stay in the queue for room.
+        let watchesEnd: Bool = connection.hasReadsInFlight || connection.starved != nil
+        let input = reads ? EPOLLIN.rawValue : watchesEnd ? EPOLLRDHUP.rawValue : 0
         let events = input | (stream.isBlocked ? EPOLLOUT.rawValue : 0)
         if exchange(&connection.events, with: events) != events {
             watch(EPOLL_CTL_MOD, stream.descriptor, id: connection.id, events)

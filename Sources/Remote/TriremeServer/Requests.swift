@@ -2,10 +2,15 @@
 import CTrireme
 import Trireme
 import TriremeClientProtocol
+import TriremeRuntime
 
 final class Requests {
     private static let readOnly: TriremeError = TriremeError(
         .notPermitted, "this user may only read, and a command needs the permission write: ask for a user that has it")
+    private static let overloaded: TriremeError = TriremeError(
+        .overloaded,
+        "the request was not executed, since the replica is overloaded and had no room for it in time: retry after a pause, or lower the load"
+    )
 
     /// After that the client asks another replica.
     private static var holdTimeout: Duration { .seconds(5) }
@@ -15,9 +20,11 @@ final class Requests {
     private let commands: SharedClient
     /// By `RequestQueue.index`. Each strength has its own client, so that none holds up another.
     private let readers: [SharedClient]
+    private var shedder: LoadShedder
 
     init(_ replica: Replica, _ mailbox: Mailbox) throws(TriremeError) {
         (self.replica, self.mailbox) = (replica, mailbox)
+        shedder = LoadShedder(replica.host.clients.overload)
         commands = try SharedClient(replica, bell: mailbox.bell)
         readers = try (0..<RequestQueue.commands.index).map { (_) throws(TriremeError) in
             try SharedClient(replica, bell: mailbox.bell)
@@ -32,6 +39,16 @@ final class Requests {
     func deliver(takesAnswers: Bool, _ body: (Connection) -> Void) {
         commands.deliver(body)
         for reader in readers where takesAnswers { reader.deliver(body) }
+    }
+
+    /// Returns the connections that have waited too long. Their requests are refused when they are served next.
+    func shed(among connections: some Sequence<Connection>, now: UInt64) -> [Connection] {
+        let starved: [Connection] = connections.filter { $0.starved != nil }
+        return shedder.review(waitingSince: starved.compactMap { $0.starved?.since }, now: now).map { place in
+            let queue: RequestQueue? = starved[place].starved.take()?.queue
+            starved[place].refusedQueue = queue
+            return starved[place]
+        }
     }
 
     /// Call it when a connection has stopped answering.
@@ -186,15 +203,27 @@ final class Requests {
         guard connection.answers(queue) else { return 1 }
         let room = connection.room(in: queue)
         guard room > 0 else { return 0 }
+        guard connection.refusedQueue != queue else {
+            precondition(connection.inFlight[queue.index] == 0, "a refusal would pass an outcome")
+            replica.host.clients.overload.count(refused: 1)
+            connection.fail(queue, Self.overloaded, mayBeExecuted: false)
+            return 1
+        }
         do throws(TriremeError) {
             guard connection.caller.mayWrite || queue.isRead else { throw Self.readOnly }
             let shared = queue.isRead ? readers[queue.index] : commands
             let taken = try call(&shared.client, room)
             shared.note(taken, of: connection, in: queue)
+            connection.starved = nil
             return taken
         } catch {
             // A refusal waits for the outcomes before it.
-            guard error.code != .overloaded, connection.inFlight[queue.index] == 0 else { return 0 }
+            guard connection.inFlight[queue.index] == 0 else { return 0 }
+            guard error.code != .overloaded else {
+                if connection.starved == nil { connection.starved = (queue, monotonicNanoseconds()) }
+                return 0
+            }
+            connection.starved = nil
             connection.fail(queue, error, mayBeExecuted: false)
             return 1
         }

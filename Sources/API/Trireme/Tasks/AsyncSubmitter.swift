@@ -37,6 +37,7 @@ final class AsyncSubmitter: @unchecked Sendable {
 
     private let lock = Mutex(())
     @exclusivity(unchecked) private var state = State()
+    private let overload: Overload
     private let inbox = SubmissionInbox()
     /// No new commands are taken.
     private let isRetired: Atomic<Bool> = Atomic(false)
@@ -44,6 +45,7 @@ final class AsyncSubmitter: @unchecked Sendable {
 
     /// - Parameter relay: its thread takes the replies, and resumes the tasks.
     init(for host: ReplicaHost, _ durability: ReplyDurability, through relay: Relay) throws(TriremeError) {
+        overload = host.clients.overload
         let held = Held(try host.client(durability: durability, senders: .tasks, onReplies: onReplies(through: relay)))
         held.client.base.port.subscribe(toBuffers: false)
         lock.withLock { _ in state.held = held }
@@ -145,6 +147,21 @@ final class AsyncSubmitter: @unchecked Sendable {
             want(buffers: true)
         }
         if state.wantsBuffers, !hasWaiting { want(buffers: false) }
+    }
+
+    /// Without this, each request of a long queue would leave just before its timeout, and no reply would come in time.
+    private func refuseLate(neededNanoseconds needed: UInt64) {
+        guard needed > 0 else { return }
+        let answeredAt: UInt64 = trm_monotonic_nanoseconds() + needed
+        var count: Int = state.groups.refuse(dueBefore: answeredAt)
+        while let submission = state.queue.first, submission.deadline < answeredAt || submission.isOver {
+            if !submission.isOver {
+                submission.refuse(submission.isRead ? .readWouldBeLate : .commandWouldBeLate)
+                count += 1
+            }
+            state.queue.removeFirst()
+        }
+        if count > 0 { overload.count(refused: count) }
     }
 
     private func startQueued() {
@@ -292,6 +309,7 @@ final class AsyncSubmitter: @unchecked Sendable {
         state.seenInFlight = max(0, state.seenInFlight - answered.count)
         // The end: nothing is taken from here on. The client holds this object, too.
         if hasEnded { state.held = nil }
+        if hasWaiting, !hasEnded { refuseLate(neededNanoseconds: held.client.base.neededNanoseconds) }
         startWaiting()
         return answered
     }

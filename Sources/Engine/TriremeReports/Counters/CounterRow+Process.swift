@@ -16,6 +16,10 @@ extension CounterRow {
         CounterRow("proposalsSent", "Proposals sent as the sequencer, or in a fast or rotating round.") {
             $0.engine.proposalsSent
         },
+        CounterRow("refusedByOverload", "Commands and reads that were refused because they would have waited too long.")
+        {
+            $0.refusedByOverload
+        },
     ]
     static let process: [CounterRow] = [
         CounterRow("residentBytes", "Resident memory of the process.", .gauge) { $0.residentBytes },

@@ -1,4 +1,4 @@
-// What is wrong with clocks, states, clusterIDs, keys and links, in the words that the log and `trireme status` share.
+// What is wrong with clocks, states, clusterIDs, keys, links and the load, in the words that the log and `trireme status` share.
 import TriremeRuntime
 
 public enum Alarm: Hashable, Sendable {
@@ -10,11 +10,12 @@ public enum Alarm: Hashable, Sendable {
     case otherClusterID(member: Int)
     case wrongKey(member: Int)
     case fault(member: Int)
+    case overload
 
     /// All that there can be.
     public static func all(members: Int) -> [Alarm] {
         (0..<members).map(wrongClock) + [.clocksInDoubt, .timeLeads] + (0..<members).map(stateDiffers)
-            + (0..<members).map(otherClusterID) + (0..<members).map(wrongKey) + (0..<members).map(fault)
+            + (0..<members).map(otherClusterID) + (0..<members).map(wrongKey) + (0..<members).map(fault) + [.overload]
     }
 
     public func isRaised(in report: ReplicaReport) -> Bool {
@@ -27,6 +28,7 @@ public enum Alarm: Hashable, Sendable {
         case .otherClusterID(let member): report.members[member].hasOtherClusterID
         case .wrongKey(let member): report.members[member].keyTrouble != nil
         case .fault(let member): report.members[member].fault != .none
+        case .overload: report.isOverloaded
         }
     }
 
@@ -44,6 +46,9 @@ public enum Alarm: Hashable, Sendable {
             return report.members[member].fault == .unsentBatches
                 ? "network: the batches of \(Self.name(member, report)) reach no other member, so its clients wait; check its link, its MTU and its firewall"
                 : "member: \(Self.name(member, report)) has failed to get commands decided as the sequencer, so the others avoid it for a while; check its link and its disk"
+        case .overload:
+            return
+                "overload: clients ask for more than the cluster answers in time, so this replica refuses some requests; lower the load, or fix the bottleneck"
         case .wrongKey(let member):
             return report.members[member].keyTrouble.map { KeyAdvice.sentence($0, of: member, report) } ?? ""
         case .wrongClock(let member):
@@ -101,6 +106,7 @@ public enum Alarm: Hashable, Sendable {
             let isRight = report.members[member].clockOffsetNanoseconds != nil && !report.members[member].isClockWrong
             return isRight ? "clock: the clock of \(Self.name(member, report)) agrees with the others again" : nil
         case .otherClusterID, .wrongKey, .fault: return nil
+        case .overload: return "overload: over; this replica takes all requests again"
         case .clocksInDoubt: return "clock: the members' clocks give the agreed time again"
         case .timeLeads: return "clock: the members' clocks have caught up with the agreed time"
         case .stateDiffers(let member):

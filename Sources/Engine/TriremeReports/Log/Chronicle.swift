@@ -11,7 +11,7 @@ public struct Chronicle {
 
     private enum Kind: Int, CaseIterable {
         case sequencer, member, disk, quorum, snapshot, catchUp, versions, members, way, election, link, slow, clock,
-            state, keys, secret
+            state, keys, secret, overload
     }
 
     /// A replica that has just started has not heard the others yet, and that is no news.
@@ -218,6 +218,7 @@ public struct Chronicle {
             let (kind, wait): (Kind, UInt64) =
                 switch alarm {
                 case .stateDiffers: (.state, 0)
+                case .overload: (.overload, 0)
                 case .fault, .otherClusterID: (.link, Self.pauseNanoseconds)
                 // Longer than the greetings of two distant members take.
                 case .wrongKey: (.keys, 3 * Self.pauseNanoseconds)

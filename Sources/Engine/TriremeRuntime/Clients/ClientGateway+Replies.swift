@@ -21,6 +21,7 @@ extension ClientGateway {
         _ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, at place: OrderPosition
     ) {
         guard let port = ports[queue.place] else { return }
+        port.readTimer.noteAnswered(from: numbers.lowerBound, now: clock())
         answer(port, numbers, replies: replies, at: place)
         charge(port)
     }

@@ -13,7 +13,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     /// Buffers that all clients together may hold. Theirs may all wait behind large commands, whose pieces need one more.
     private let lendable: Int
     private let wake: @Sendable () -> Void
-    private let clock: () -> UInt64
+    let clock: () -> UInt64
     private let arrivals: UnsafeMutablePointer<trm_mpsc>
     private let storage: UnsafeMutableRawPointer
     /// Clients that have a port or are about to; counted by whoever makes one.
@@ -64,6 +64,9 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     }
     /// Of a typed service. Set before the first port is made.
     @exclusivity(unchecked) package var refusals: RefusalFilter?
+    /// Set before the first port is made.
+    public var overload: Overload = Overload()
+    public var refusedByOverload: UInt64 { overload.refusedRequests }
     public let agents: Agents = Agents()
     public let reads = ReadQueues()
     public var readQueues: ReadQueues? { reads }
@@ -118,7 +121,9 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         let port = ClientPort(
             pool: pool, capacity: capacity, copies: copies, addsQuorum: addsQuorum, replyBytes: replyBytes,
             reads: ReadQueue(windowBatches: spare, precedes: readsPrecede, isRemote: isRemote),
-            envelopes: envelopeSignal, wake: wake,
+            envelopes: envelopeSignal,
+            // A reply that waits for copies says nothing about the load.
+            flightNanoseconds: copies == 0 ? overload.flightNanoseconds : 0, wake: wake,
             subscribed: wantsBuffers ? [.outcome, .buffer] : .outcome, onReplies: onReplies)
         var pointer = UInt64(UInt(bitPattern: Unmanaged.passRetained(port).toOpaque()))
         let isPushed = trm_mpsc_try_push(arrivals, &pointer)
@@ -434,6 +439,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         executedSequence = sealed.sequence
         guard let port = ports[sealed.port] else { preconditionFailure("a port went before its batches") }
         port.underWay -= 1
+        port.commandTimer.noteAnswered(from: sealed.commands.lowerBound, now: now)
         return port.hasLeft || sealed.isAnswered ? nil : (port, sealed.commands)
     }
 }

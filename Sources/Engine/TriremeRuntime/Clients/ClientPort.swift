@@ -21,6 +21,10 @@ public final class ClientPort: @unchecked Sendable {
     let replies: ReplyRing
     let reads: ReadQueue
     let envelopes: EnvelopeSignal
+    /// The target of its client's `FlightLimit`s; 0 for none.
+    let flightNanoseconds: UInt64
+    let commandTimer: FlightTimer
+    let readTimer: FlightTimer
     /// Most bytes of a command without an envelope that one batch holds.
     let batchedBytes: Int
     /// Not 0 while commands are refused: see ``RefusalBit``.
@@ -73,7 +77,7 @@ public final class ClientPort: @unchecked Sendable {
 
     init(
         pool: BufferPool, capacity: Int, copies: Int = 0, addsQuorum: Bool = false, replyBytes: Int, reads: ReadQueue,
-        envelopes: EnvelopeSignal,
+        envelopes: EnvelopeSignal, flightNanoseconds: UInt64,
         wake: @escaping @Sendable () -> Void,
         subscribed: News, onReplies: (@Sendable () -> Void)?
     ) {
@@ -83,6 +87,7 @@ public final class ClientPort: @unchecked Sendable {
         self.addsQuorum = addsQuorum
         self.reads = reads
         self.envelopes = envelopes
+        self.flightNanoseconds = flightNanoseconds
         batchedBytes = pool.payloadBytes - 8
         self.wake = wake
         self.onReplies = onReplies
@@ -97,6 +102,7 @@ public final class ClientPort: @unchecked Sendable {
         subscription = refusing + 4
         subscription.pointee = UInt64(subscribed.rawValue)
         ready = (storage + 256).assumingMemoryBound(to: UInt64.self)
+        (commandTimer, readTimer) = (FlightTimer(at: storage + 352), FlightTimer(at: storage + 368))
         full = (storage + 384).bindMemory(to: trm_spsc.self, capacity: 1)
         trm_spsc_init(full, storage + 384 + ring, 8, UInt64(Self.buffers))
         replies = ReplyRing(capacity: replyBytes, prefaults: pool.prefaults)

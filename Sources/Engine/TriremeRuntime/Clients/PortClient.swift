@@ -1,5 +1,6 @@
 // The client's end of a port: commands and reads go in with a tag, and each tag comes back once with its outcome. The library's `Client` and the
 // RESP front end are both built on it. The client's thread.
+import TriremeRequests
 import TriremeStateMachine
 
 /// The only user of its port. It allocates nothing and takes no lock after it is made.
@@ -11,6 +12,8 @@ public struct PortClient {
     @usableFromInline var readTags: TagTable
     private var reads: ReadRing.Writer
     private var window: ReplyWindow
+    private var commandLimit: FlightLimit
+    private var readLimit: FlightLimit
     /// What the ring had handed out at the last poll, and the answers to reads since.
     @usableFromInline var takenBytes: UInt64 = 0
     /// A tag was given up. A reactor that was left behind may still answer it, so the ring is read no more.
@@ -22,6 +25,8 @@ public struct PortClient {
     public init(port: ClientPort, capacity: Int, expectedBytes: Int = .max) {
         window = ReplyWindow(first: 64, counts: 16...max(16, capacity), expectedBytes: expectedBytes)
         self.port = port
+        commandLimit = FlightLimit(targetNanoseconds: port.flightNanoseconds)
+        readLimit = commandLimit
         tags = TagTable(capacity: capacity)
         readTags = TagTable(capacity: capacity, firstNumber: ReplyRing.firstReadNumber)
         reads = ReadRing.Writer(port.reads.ring)
@@ -37,17 +42,25 @@ public struct PortClient {
     @inlinable public var outstanding: Int { tags.count &+ readTags.count }
     /// Whether only an outcome makes room for another command.
     public var isFull: Bool { room <= 0 }
-    private var room: Int { min(tags.capacity &- outstanding, window.limit &- tags.count) }
+    private var room: Int { min(tags.capacity &- outstanding, min(window.limit, commandLimit.count) &- tags.count) }
     /// The room for commands that can wait unnoticed. Replies that wait for copies may never come, so they hold nothing up.
     public var provenRoom: Int { port.copies == 0 ? window.proven - tags.count : tags.capacity }
     public var hasOutstandingCommands: Bool { tags.count > 0 }
+    /// A request that has less time left would probably get its reply too late.
+    package var neededNanoseconds: UInt64 { max(commandLimit.neededNanoseconds, readLimit.neededNanoseconds) }
+
+    @inline(__always) private mutating func noteSubmitted(_ tag: UInt64, count: Int) {
+        tags.append(tag, count: count)
+        guard tags.count >= commandLimit.beginsAt else { return }
+        port.commandTimer.begin(&commandLimit, inFlight: tags.count, nextNumber: tags.nextNumber)
+    }
 
     /// Copies a command. One that no batch holds travels in pieces. Returns why it was not taken; else its tag comes back with its outcome.
     public mutating func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal? {
         guard command.count <= port.batchedBytes else { return submit(command, Envelope(), tag: tag) }
         if let refusal = port.refusal { return refusal }
         guard !isFull, port.append(command) else { return .overloaded }
-        tags.append(tag, count: 1)
+        noteSubmitted(tag, count: 1)
         return nil
     }
 
@@ -64,7 +77,7 @@ public struct PortClient {
             let rest = UnsafeRawBufferPointer(rebasing: commands[taken * length..<wanted * length])
             let count = port.append(rest, each: length)
             guard count > 0 else { break }
-            tags.append(tag &+ UInt64(taken), count: count)
+            noteSubmitted(tag &+ UInt64(taken), count: count)
             taken += count
         }
         return (taken, taken > 0 || commands.isEmpty ? nil : .overloaded)
@@ -83,12 +96,15 @@ public struct PortClient {
         guard !isFull, case let taken = port.append(count: min(count, room), each: length, fill), taken > 0 else {
             return (0, .overloaded)
         }
-        tags.append(tag, count: taken)
+        noteSubmitted(tag, count: taken)
         return (taken, nil)
     }
 
-    /// From here on only the reactor's thread uses this client, so its reads wake nobody.
-    package mutating func moveToReactor() { reads.isOnReactor = true }
+    /// From here on only the reactor's thread uses this client, so its reads wake nobody. An agent relies on the room that it is offered, so it has no limit.
+    package mutating func moveToReactor() {
+        reads.isOnReactor = true
+        (commandLimit, readLimit) = (FlightLimit(targetNanoseconds: 0), FlightLimit(targetNanoseconds: 0))
+    }
 
     /// The same for a command with a session or a deadline.
     public mutating func submit(
@@ -96,7 +112,7 @@ public struct PortClient {
     ) -> CommandOutcome.Refusal? {
         if let refusal = refusalOfEnvelopes { return refusal }
         guard !isFull, port.append(command, each: command.count, envelope) == 1 else { return .overloaded }
-        tags.append(tag, count: 1)
+        noteSubmitted(tag, count: 1)
         return nil
     }
 
@@ -111,7 +127,7 @@ public struct PortClient {
             let rest = UnsafeRawBufferPointer(rebasing: commands[taken * length..<wanted * length])
             let count = port.append(rest, each: length, envelope)
             guard count > 0 else { break }
-            tags.append(tag &+ UInt64(taken), count: count)
+            noteSubmitted(tag &+ UInt64(taken), count: count)
             taken += count
             if envelope.session != 0 { envelope.number += UInt64(count) }
         }
@@ -130,7 +146,7 @@ public struct PortClient {
                 UnsafeRawBufferPointer(rebasing: commands[(taken * length)...]), each: length,
                 envelopes: UnsafeBufferPointer(rebasing: envelopes[taken..<wanted]))
             guard count > 0 else { break }
-            tags.append(tag &+ UInt64(taken), count: count)
+            noteSubmitted(tag &+ UInt64(taken), count: count)
             taken += count
         }
         return (taken, taken > 0 || envelopes.isEmpty ? nil : .overloaded)
@@ -158,11 +174,15 @@ public struct PortClient {
         var mode = mode
         // Reads that need not wait share one mode, and so one call of the state machine.
         if mode.slot < port.replies.shownSlot { mode.slot = 0 }
-        guard outstanding < tags.capacity, let maySleep = reads.append(query, mode: mode, commands: tags.nextNumber)
+        guard outstanding < tags.capacity, readTags.count < readLimit.count,
+            let maySleep = reads.append(query, mode: mode, commands: tags.nextNumber)
         else {
             return .overloaded
         }
         readTags.append(tag, count: 1)
+        if readTags.count >= readLimit.beginsAt {
+            port.readTimer.begin(&readLimit, inFlight: readTags.count, nextNumber: readTags.nextNumber)
+        }
         if maySleep { port.wake() }
         return nil
     }
@@ -245,6 +265,13 @@ public struct PortClient {
         if case let outcomes = commandsBefore - tags.count, outcomes > 0 {
             window.note(outcomes: outcomes, ofBytes: Int(bytes) / outcomes, inFlight: commandsBefore)
         }
+        guard commandLimit.isTiming || readLimit.isTiming else { return count }
+        let (commands, tookAll): (Int, Bool) = (commandsBefore - tags.count, !port.hasReplies)
+        port.commandTimer.note(
+            outcomes: commands, tookAll: tookAll, in: &commandLimit, inFlight: tags.count, nextNumber: tags.nextNumber)
+        port.readTimer.note(
+            outcomes: count - commands, tookAll: tookAll, in: &readLimit, inFlight: readTags.count,
+            nextNumber: readTags.nextNumber)
         return count
     }
     @inlinable @inline(__always)

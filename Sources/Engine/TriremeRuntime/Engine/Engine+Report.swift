@@ -22,6 +22,7 @@ struct Reporting {
     var toldSuspicions: UInt64 = 0
     /// How long the own disk took, for other threads.
     var diskTimes: TimeBuckets?
+    var overload: OverloadWatch = OverloadWatch()
 }
 
 /// Spans of more than 292 years are cut off.
@@ -109,6 +110,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         report.timeLeadNanoseconds = UInt64(nanoseconds(Int64(core.clock.leadMicroseconds)))
         report.areClocksInDoubt = core.clock.isInDoubt
         report.timeOffsetMicroseconds = core.clock.time.map { Int64(clamping: $0) - Int64(core.now / 1_000) }
+        report.isOverloaded = reporting.overload.isOverloaded(refused: gateway.refusedByOverload, now: now)
         report.knowsMajority = isOutvoted
         report.isRefusing = states.isRefusing
         report.resyncs = states.resync.counts

@@ -30,6 +30,7 @@ public struct CounterSample {
     public var ownInFlight: UInt64 = 0
     public var ownWindow: UInt64 = 0
     public var awaitingCopies: UInt64 = 0
+    public var refusedByOverload: UInt64 = 0
     public var stateDigest: UInt64 = 0
     public var snapshotPause: UInt64 = 0
     public var execution = ExecutionReport()
@@ -77,6 +78,7 @@ public struct CounterSample {
         ownInFlight = engine.ownInFlight
         ownWindow = UInt64(engine.own.sizer.window + engine.own.path.batches)
         awaitingCopies = UInt64(engine.gateway.batchesAwaitingCopies)
+        refusedByOverload = engine.gateway.refusedByOverload
         isStoppedByDamage = engine.loss.isStopped
         skippedBatches = engine.loss.skippedBatches
         skippedCommands = engine.loss.skippedCommands

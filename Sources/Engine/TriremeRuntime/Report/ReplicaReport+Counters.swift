@@ -7,7 +7,7 @@ extension ReplicaReport {
         "readiness", "sequencer", "progressBytes", "progressTotalBytes", "way", "electionObstacle",
         "suspicionTimeoutNanoseconds", "electionTimeoutNanoseconds", "timeLeadNanoseconds", "areClocksInDoubt",
         "hasDiverged", "schemaEdition", "schemaAwaitedMembers", "clientsWithoutSchema", "oldestNeededVersion",
-        "holdsUpgrades", "ordering",
+        "holdsUpgrades", "ordering", "isOverloaded",
     ]
     private static func names(ofMember member: Int) -> [String] {
         [
@@ -48,6 +48,10 @@ extension ReplicaReport {
         ("oldestNeededVersion", "Version of the state machine under which a restart would begin to execute the log."),
         ("holdsUpgrades", "1 while this replica lets no new version or schema of the service come into force."),
         ("ordering", "The present round: 1 classic, 2 fast, 3 rotating."),
+        (
+            "isOverloaded",
+            "1 while this replica refuses requests that would wait too long, and for 3 s after the last one."
+        ),
         (
             "member0SilentNanoseconds",
             "How long the member has not been heard; 0 for this replica. Each member has its own set of member counters."
@@ -147,6 +151,7 @@ extension ReplicaReport {
         body(schema.oldestNeededVersion)
         body(schema.holdsUpgrades ? 1 : 0)
         body(ordering.rawValue)
+        body(isOverloaded ? 1 : 0)
         for member in members {
             body(member.silentNanoseconds)
             body(member.slotsBehind)
@@ -210,6 +215,7 @@ extension ReplicaReport {
         electionNanoseconds = values["electionTimeoutNanoseconds"] ?? 0
         timeLeadNanoseconds = values["timeLeadNanoseconds"] ?? 0
         areClocksInDoubt = values["areClocksInDoubt"] == 1
+        isOverloaded = values["isOverloaded"] == 1
         schema.edition = values["schemaEdition"] ?? 0
         schema.awaitedMembers = values["schemaAwaitedMembers"] ?? 0
         schema.uncheckedClients = values["clientsWithoutSchema"] ?? 0

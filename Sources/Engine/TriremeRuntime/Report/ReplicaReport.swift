@@ -130,6 +130,8 @@ public struct ReplicaReport: Sendable, Equatable {
     public var me = 0
     public var role = Role.follower
     public var readiness = Readiness.recalling
+    /// It has lately refused requests that would have waited too long. It stays ready, since it serves all that it can.
+    public var isOverloaded: Bool = false
     /// Who orders, if that is known.
     public var sequencer: Int?
     public var round: UInt32 = 0

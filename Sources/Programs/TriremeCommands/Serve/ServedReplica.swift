@@ -138,6 +138,7 @@ struct ServedReplica: Sendable {
         (settings.cluster, settings.sessions) = (host.cluster, configuration.sessions)
         settings.node = shard.map { $0.redis.node(of: $0.id, replica: host, after: former) }
         settings.unreadBytesOfAllMaximum = max(128, configuration.replyBudgetMebibytes / 2) << 20
+        settings.overload = clients.overload
         settings.agreedTime = { host.agreedTime }
         let information =
             [

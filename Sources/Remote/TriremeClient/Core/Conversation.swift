@@ -64,6 +64,7 @@ package final class Conversation {
     package func hasRequest(inRange isMeant: (Int) -> Bool) -> Bool {
         backlogs.contains { $0.hasRequest(inRange: isMeant) }
     }
+    func unanswered(in queue: RequestQueue) -> Int { backlogs[queue.index].count }
     var sessionNumber: UInt64? { session.number }
     var isSessionOver: Bool { session.isOver }
     var isClosed: Bool { session.isClosing }

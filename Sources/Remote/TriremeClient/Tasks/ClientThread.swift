@@ -29,8 +29,10 @@ final class ClientThread: @unchecked Sendable {
     /// Of a typed client. Any thread may use it.
     let commandCheck: CommandCheck?
     private var nextTag: UInt64 = 0
-    /// Calls that the client had no room for.
-    private var queue: Fifo<Call> = Fifo()
+    /// By `RequestQueue.index`, and then one for all other calls.
+    private let queues: [CallQueue]
+    private var commands: CallQueue { queues[RequestQueue.commands.index] }
+    private var turn: Int = 0
     private let groups: GroupQueue = GroupQueue()
     private var calls: [UInt64: Call] = [:]
     private var feeds: [UInt64: FeedBuffer] = [:]
@@ -40,7 +42,7 @@ final class ClientThread: @unchecked Sendable {
     /// Returns at once. Requests wait for the connection.
     init(unconnected settings: RemoteSettings) throws(TriremeError) {
         client = try RemoteClient(settings)
-        commandCheck = client.commandCheck
+        (commandCheck, queues) = (client.commandCheck, Self.makeQueues(of: client, settings))
         try detachThread(named: "trireme-client") { [self] in run() }
     }
 
@@ -49,7 +51,7 @@ final class ClientThread: @unchecked Sendable {
     /// - Parameter wantsMap: the thread ends then, and ``facts`` has the map.
     init(_ settings: RemoteSettings, wantsMap: Bool = false) async throws(TriremeError) {
         client = try RemoteClient(settings, wantsMap: wantsMap)
-        commandCheck = client.commandCheck
+        (commandCheck, queues) = (client.commandCheck, Self.makeQueues(of: client, settings))
         let failure: TriremeError? = await withTaskCancellationHandler {
             await withCheckedContinuation { waiter in
                 do throws(TriremeError) {
@@ -114,7 +116,7 @@ final class ClientThread: @unchecked Sendable {
             while let job = jobs.popFirst() {
                 switch job {
                 case .call(let call):
-                    queue.append(call)
+                    queue(for: call).append(call)
                     alarm = min(alarm, call.timesOutAt)
                 case .group(let group): groups.append(group)
                 case .subscribe(let feed, let start, let buffer): subscribe(to: feed, from: start, buffer)
@@ -124,10 +126,10 @@ final class ClientThread: @unchecked Sendable {
                 }
             }
             groups.takeTurns(groups: submitGroups) { [before = nextTag] in
-                submitQueued()
-                return (nextTag > before, !queue.isEmpty)
+                let hasWaiting: Bool = submitQueued()
+                return (nextTag > before, hasWaiting)
             }
-            collect(waitingAtMost: .nanoseconds(min(timeOutCalls(), Connector.tickNanoseconds)))
+            collectTimed()
         }
     }
 
@@ -135,43 +137,74 @@ final class ClientThread: @unchecked Sendable {
         client.close(timeout: timeout)
         collect(waitingAtMost: nil)
         groups.refuseWaiting(.clientIsClosed)
-        while let call = queue.popFirst() { Self.refuse(.call(call)) }
+        for queue in queues {
+            queue.keep { call in
+                Self.refuse(.call(call))
+                return false
+            }
+        }
         (inbox.withLock { $0.take() ?? [] } + jobs).forEach(Self.refuse)
     }
 
-    private func submitQueued() {
-        while !queue.isEmpty {
-            let call = queue[0]
-            do {
-                try call.submit { () throws(TriremeError) in
-                    let bytes = call.bytes
-                    if call.isOfRegister {
-                        try client.submit(registerCall: bytes, tag: nextTag)
-                    } else if let strength = call.strength {
-                        try client.submitRead(bytes.span.bytes, strength, tag: nextTag)
-                    } else if let hold = call.hold {
-                        try client.submit(hold, tag: nextTag)
-                    } else {
-                        try commandCheck?.admit(bytes)
-                        try client.submit(bytes.span.bytes, deadline: call.deadline, tag: nextTag)
-                    }
-                    (calls[nextTag], nextTag) = (call, nextTag + 1)
-                }
-            } catch {
-                if error.code == .overloaded { return }
-                call.end(.failure(error))
-            }
-            queue.popFirst()
+    private static func makeQueues(of client: RemoteClient, _ settings: RemoteSettings) -> [CallQueue] {
+        let kinds: [RequestQueue?] = [.linearizable, .atLeast, .local, .commands, nil]
+        return kinds.map { CallQueue($0, of: client, settings) }
+    }
+
+    private func queue(for call: Call) -> CallQueue {
+        guard call.hold == nil, !call.isOfRegister else { return queues[queues.count - 1] }
+        return queues[(call.strength.map(RequestQueue.init) ?? .commands).index]
+    }
+
+    /// Returns whether calls wait for room that a group would take.
+    private func submitQueued() -> Bool {
+        for _ in queues.indices {
+            let before: UInt64 = nextTag
+            let hasRoom: Bool = queues[turn].isEmpty || queues[turn].submit(submit)
+            // A queue keeps its turn until it has got some of the client's room.
+            if hasRoom || nextTag > before { turn = (turn + 1) % queues.count }
+            guard hasRoom else { return true }
         }
+        return !commands.isEmpty
+    }
+
+    private func submit(_ call: Call) throws(TriremeError) {
+        let bytes = call.bytes
+        if call.isOfRegister {
+            try client.submit(registerCall: bytes, tag: nextTag)
+        } else if let strength = call.strength {
+            try client.submitRead(bytes.span.bytes, strength, tag: nextTag)
+        } else if let hold = call.hold {
+            try client.submit(hold, tag: nextTag)
+        } else {
+            try commandCheck?.admit(bytes)
+            try client.submit(bytes.span.bytes, deadline: call.deadline, tag: nextTag)
+        }
+        (calls[nextTag], nextTag) = (call, nextTag + 1)
     }
 
     private func submitGroups() {
-        groups.offer { (commands, length, deadline) throws(TriremeError) in
+        groups.offer { (bytes, length, deadline) throws(TriremeError) in
+            guard case let room = commands.room, room > 0 else { throw .clientIsFull }
             guard length == 0 else {
-                return try client.submit(commands, each: length, deadline: deadline, tag: GroupQueue.firstTag)
+                let fitting = UnsafeRawBufferPointer(rebasing: bytes.prefix(min(room, bytes.count / length) * length))
+                return try client.submit(fitting, each: length, deadline: deadline, tag: GroupQueue.firstTag)
             }
-            try client.submit(commands, deadline: deadline, tag: GroupQueue.firstTag)
+            try client.submit(bytes, deadline: deadline, tag: GroupQueue.firstTag)
             return 1
+        }
+    }
+
+    /// Collects, and tells the queues how long the outcomes took.
+    private func collectTimed() {
+        let before: UInt64 = monotonicNanoseconds()
+        for queue in queues { queue.willCollect(now: before) }
+        let hasGivenUp: Bool = collect(
+            waitingAtMost: .nanoseconds(min(timeOutCalls(now: before), Connector.tickNanoseconds)))
+        let now: UInt64 = monotonicNanoseconds()
+        for queue in queues {
+            let answeredAt: UInt64 = queue.didCollect(hasGivenUp: hasGivenUp, now: now)
+            if queue === commands, answeredAt > now { groups.refuse(dueBefore: answeredAt) }
         }
     }
 
@@ -190,12 +223,21 @@ final class ClientThread: @unchecked Sendable {
         feeds.removeValue(forKey: tag)?.announce()
     }
 
-    private func collect(waitingAtMost timeout: Duration?) {
+    /// Returns whether a request has failed because no replica answers.
+    @discardableResult private func collect(waitingAtMost timeout: Duration?) -> Bool {
+        var hasGivenUp: Bool = false
         var answered: [(Call, Result<Call.Reply, TriremeError>)] = []
         var isPublished = false
         client.collect(waitingAtMost: timeout) { tag, entry in
             if feeds[tag]?.append(entry) == false { unsubscribe(tag) }
         } _: { tag, outcome, position in
+            switch outcome {
+            case .reply: break
+            case .refused(let error), .unknown(let error):
+                if (error.cause as? TriremeError ?? error).code == .unavailable || error.code == .unavailable {
+                    hasGivenUp = true
+                }
+            }
             guard tag < GroupQueue.firstTag else {
                 if !exchange(&isPublished, with: true) { publish() }
                 return groups.note(outcome, at: position)
@@ -217,6 +259,7 @@ final class ClientThread: @unchecked Sendable {
             client.progress(of: tag).map(buffer.note)
             buffer.announce()
         }
+        return hasGivenUp
     }
 
     private func publish() {
@@ -225,16 +268,15 @@ final class ClientThread: @unchecked Sendable {
     }
 
     /// Returns the time until the next timeout. It looks at all calls, so once in a millisecond at most.
-    private func timeOutCalls() -> UInt64 {
-        let now = monotonicNanoseconds()
+    private func timeOutCalls(now: UInt64) -> UInt64 {
         guard now >= alarm else { return alarm - now }
-        var (waiting, next) = (Fifo<Call>(), UInt64.max)
+        var next: UInt64 = .max
         func isWaiting(_ call: Call) -> Bool {
             if call.timesOutAt <= now { call.timeOut() } else { next = min(next, call.timesOutAt) }
             return !call.isOver
         }
-        while let call = queue.popFirst() { if isWaiting(call) { waiting.append(call) } }
-        (queue, calls) = (waiting, calls.filter { isWaiting($0.value) })
+        for queue in queues { queue.keep(where: isWaiting) }
+        calls = calls.filter { isWaiting($0.value) }
         alarm = max(next, now + 1_000_000)
         return alarm - now
     }

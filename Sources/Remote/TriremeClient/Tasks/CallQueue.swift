@@ -1,0 +1,67 @@
+// The calls of one kind that wait for room in flight. The client's thread.
+import TriremeClientProtocol
+
+/// A call that times out here costs the cluster nothing, unlike one that waits in a socket.
+final class CallQueue {
+    private let client: RemoteClient
+    /// `nil` for holds and registers, which have no limit.
+    private let kind: RequestQueue?
+    private var calls: Fifo<Call> = Fifo()
+    private var limit: FlightLimit
+    private var inFlightBeforeCollecting: Int = 0
+
+    init(_ kind: RequestQueue?, of client: RemoteClient, _ settings: RemoteSettings) {
+        (self.kind, self.client) = (kind, client)
+        limit = FlightLimit(
+            targetNanoseconds: min(max(settings.silenceTimeout, .seconds(1)), .seconds(86_400)).wholeNanoseconds)
+    }
+
+    private var inFlight: Int { kind.map(client.unanswered(in:)) ?? 0 }
+    var room: Int { limit.count - inFlight }
+    var isEmpty: Bool { calls.isEmpty }
+
+    func append(_ call: Call) { calls.append(call) }
+    func keep(where isWaiting: (Call) -> Bool) {
+        for _ in 0..<calls.count { if let call = calls.popFirst(), isWaiting(call) { calls.append(call) } }
+    }
+
+    /// Returns false if the client itself has no room.
+    func submit(_ submit: (Call) throws(TriremeError) -> Void) -> Bool {
+        var room: Int = room
+        while !calls.isEmpty, room > 0 {
+            let call: Call = calls[0]
+            do {
+                try call.submit { () throws(TriremeError) in
+                    try submit(call)
+                    room -= 1
+                }
+            } catch {
+                if error.code == .overloaded { return false }
+                call.end(.failure(error))
+            }
+            calls.popFirst()
+        }
+        return true
+    }
+
+    func willCollect(now: UInt64) {
+        inFlightBeforeCollecting = inFlight
+        if inFlight >= limit.beginsAt { limit.begin(inFlight: inFlight, now: now) }
+    }
+
+    /// Refuses the next calls if their replies would come after their timeouts.
+    ///
+    /// - Parameter hasGivenUp: the cluster does not answer. All calls then leave at once, or each few would wait for a whole timeout.
+    /// - Returns: when the reply to a new request would come.
+    func didCollect(hasGivenUp: Bool, now: UInt64) -> UInt64 {
+        if hasGivenUp { limit.lift() }
+        if limit.isTiming, case let outcomes = inFlightBeforeCollecting - inFlight, outcomes > 0 {
+            limit.note(outcomes: outcomes, at: now)
+        }
+        let answeredAt: UInt64 = now + limit.neededNanoseconds
+        while answeredAt > now, !calls.isEmpty, calls[0].timesOutAt < answeredAt, let call = calls.popFirst() {
+            call.end(.failure(call.strength == nil ? .commandWouldBeLate : .readWouldBeLate))
+        }
+        return answeredAt
+    }
+}
