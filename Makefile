@@ -14,6 +14,7 @@ TYPED_PYTHON += Tests/EndToEnd/pipeline.py Tests/EndToEnd/redis-cluster.py Tests
 TYPED_PYTHON += Examples/Consortium/demo.py Tools/unicode-tables.py Tests/links-in-docs.py Tests/capabilities.py Tests/layers.py Tests/formats.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
 TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py namespaces.py follow.py pauses.py moves.py large_moves.py switched.py conditions.py) Tests/EndToEnd/switch.py Tests/Chaos/shards.py Tests/Chaos/transfers.py
 TYPED_PYTHON += $(wildcard Benchmarks/peers/*.py Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py Tests/Proof/*.py Packaging/*.py)
+TYPED_PYTHON += Benchmarks/network/overload.py
 SHELL_SCRIPTS = $$(Tests/files -z | xargs -0 grep -lsE '^\#!.*bash') $$(Tests/files '*.sh')
 # Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
 SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing

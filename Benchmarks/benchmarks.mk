@@ -3,6 +3,7 @@
 #   make bench-network ARGS="…"     one run of replicas in network namespaces with shaped links (root)
 #   make bench-hosts [ARGS="…"]     the same through a daemon on each, as on real hosts, beside bench-network (root)
 #   make bench-moves [ARGS="…"]     what a move between shards costs their writers, and a transaction beside a command
+#   make bench-overload [ARGS="…"]  clients with timeouts and retries after a burst, and at twice the capacity (root)
 #   make bench-sites [ARGS="…"]     latency from each of some distant sites, in each ordering (root)
 #   make bench-pauses [ARGS="…"]    each site's own pause when another dies: in one shard, in home shards, with registers (root)
 #   make bench-byzantine [PARTS=…]  four members that need not trust each other: throughput, latency, failover, liars
@@ -30,12 +31,15 @@
 #   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   a bare program of the same work beside Trireme, by turns
 
 .PHONY: bench-moves bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-pauses bench-byzantine bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
-  bench-yardstick bench-shards bench-c bench-typed bench-exchange bench-encryption bench-remote bench-instructions bench-turns bench-check bench-block-requests bench-compression
+  bench-overload bench-yardstick bench-shards bench-c bench-typed bench-exchange bench-encryption bench-remote bench-instructions bench-turns bench-check bench-block-requests bench-compression
 bench-network: build
 	Benchmarks/network/$(if $(ARGS),run $(ARGS),conditions.py $(ROWS))
 
 bench-hosts: build
 	Benchmarks/network/hosts $(ARGS)
+
+bench-overload: build
+	Benchmarks/network/overload.py $(ARGS)
 
 bench-moves: build
 	Benchmarks/network/moves.py $(ARGS)
