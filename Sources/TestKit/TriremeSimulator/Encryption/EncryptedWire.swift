@@ -5,6 +5,8 @@ import TriremeTransport
 
 package struct EncryptionCounts: Sendable {
     package var decrypted: Int = 0
+    /// The packets among them.
+    package var packets: Int = 0
     package var replays: Int = 0
     /// Recorded before their receiver started, or of a start that it had not admitted yet.
     package var unknownStarts: Int = 0
@@ -28,6 +30,7 @@ final class EncryptedWire {
     private var random: CoreRandom
     /// By the message's place in the pool.
     private var sent: [UInt32: Sent] = [:]
+    private var packetsOfRun: [Sent] = []
     private var serial: Int = 0
     /// The salts and counters that were used.
     private var nonces: Set<Nonce> = []
@@ -53,8 +56,23 @@ final class EncryptedWire {
 
     func note(_ index: UInt32, from process: EncryptingProcess, to member: ReplicaID?) {
         let recipients = member.map { 1 << UInt16($0.rawValue) } ?? UInt16.max
-        record(
-            index, process.datagrams(wire.pool[index], for: recipients), for: recipients, isEncrypted: process.encrypts)
+        note(index, process.datagrams(wire.pool[index], for: recipients), for: recipients, from: process)
+    }
+
+    /// The pool has a packet as it crosses the wire. Its multicast and its unicast copies are one message with one nonce.
+    func note(packet index: UInt32, of run: PacketRun, from process: EncryptingProcess) {
+        let bytes = Array(wire.pool[index].message)
+        if let original = packetsOfRun.first(where: { $0.datagrams[0] == bytes }) {
+            sent[index] = original
+            return
+        }
+        note(index, [bytes], for: run.flow == .group ? .max : run.receivers.bits, from: process)
+        packetsOfRun = packetsOfRun.suffix(run.packets - 1) + [sent[index]!]
+    }
+
+    private func note(_ index: UInt32, _ datagrams: [[UInt8]], for recipients: UInt16, from process: EncryptingProcess)
+    {
+        record(index, datagrams, for: recipients, isEncrypted: process.encrypts)
         wire.demand(
             process.encrypts || process.mode != .require,
             "replica \(process.replica) requires encryption, and sends plaintext")
@@ -90,45 +108,69 @@ final class EncryptedWire {
 
     // MARK: The way in
 
-    /// Whether the receiver's framing gives the message up to its engine.
+    /// Whether the receiver's framing gives the message up to its engine. A packet goes on to the ``PacketPort``, which decrypts it.
     func passes(_ index: UInt32, at endpoint: Endpoint) -> Bool {
         let (message, item, process) = (wire.pool[index], sent[index]!, endpoint.process!)
-        let source = wire.addresses[message.from]
         if process.mode == .require, item.isEncrypted, random.below(8) == 0 { intrude(message, item, at: process) }
-        func check(_ holds: Bool, _ wrong: String) {
-            wire.demand(holds, "replica \(process.replica) \(wrong): a \(message.kind) of replica \(message.from)")
-        }
+        guard message.kind != .fragment else { return true }
         for datagram in item.datagrams {
-            switch process.receive(datagram, from: source) {
-            case .refused(.replay): counts.replays += 1
-            case .refused(.unknownStart): counts.unknownStarts += 1
-            case .refused(.unknownKey), .refused(.recipient), .refused(.plaintext), .part: break
-            case .refused(let reason): check(false, "refuses an untouched datagram for its \(reason)")
+            switch process.receive(datagram, from: wire.addresses[message.from]) {
+            case .refused(let reason): checkRefusal(reason, of: message, at: process)
+            case .part: break
             case .greeting(let answer): if let answer { send(answer, from: endpoint) }
             case .message(let kind, let from, let batch, let bytes):
                 let original = UnsafeRawBufferPointer(start: message.bytes, count: message.length)
-                check(
-                    kind == message.kind && from == message.from && batch == message.batch
-                        && bytes.elementsEqual(original), "decrypts other bytes than were sent")
-                guard item.isEncrypted else {
-                    check(process.mode != .require, "accepts plaintext")
-                    return true
+                if kind != message.kind || from != message.from || batch != message.batch
+                    || !bytes.elementsEqual(original)
+                {
+                    report("decrypts other bytes than were sent", message, at: process)
                 }
-                check(item.recipients >> process.replica.rawValue & 1 != 0, "accepts what was meant for another")
-                check(item.serial >= process.firstSerial, "accepts what was sent before it started")
-                check(process.accepted.insert(item.serial).inserted, "accepts a replay")
-                counts.decrypted += 1
+                checkAcceptance(of: message, item, at: process)
                 return true
             }
         }
         return false
     }
 
+    /// Judges what a ``PacketPort`` has made of a packet. Returns false if the encryption has refused it.
+    func passes(packet index: UInt32, as result: Framing.Message, at process: EncryptingProcess) -> Bool {
+        let (packet, item) = (wire.pool[index], sent[index]!)
+        // The port judges a payload that has changed in its sender's memory.
+        if case .refused(let reason, _) = result, reason != .payloadChecksum {
+            checkRefusal(reason, of: packet, at: process)
+            return false
+        }
+        checkAcceptance(of: packet, item, at: process)
+        if item.isEncrypted { counts.packets += 1 }
+        return true
+    }
+
+    private func checkRefusal(_ reason: Refusal, of message: Datagram, at process: EncryptingProcess) {
+        switch reason {
+        case .replay: counts.replays += 1
+        case .unknownStart: counts.unknownStarts += 1
+        case .unknownKey, .recipient, .plaintext: break
+        default: report("refuses an untouched datagram for its \(reason)", message, at: process)
+        }
+    }
+    private func checkAcceptance(of message: Datagram, _ item: Sent, at process: EncryptingProcess) {
+        func check(_ holds: Bool, _ wrong: String) { if !holds { report(wrong, message, at: process) } }
+        guard item.isEncrypted else { return check(process.mode != .require, "accepts plaintext") }
+        check(item.recipients >> process.replica.rawValue & 1 != 0, "accepts what was meant for another")
+        check(item.serial >= process.firstSerial, "accepts what was sent before it started")
+        check(process.accepted.insert(item.serial).inserted, "accepts a replay")
+        counts.decrypted += 1
+    }
+    private func report(_ wrong: String, _ message: Datagram, at process: EncryptingProcess) {
+        wire.referee.report("replica \(process.replica) \(wrong): a \(message.kind) of replica \(message.from)")
+    }
+
     /// Something of the intruder's arrives just before the real datagram.
     private func intrude(_ message: Datagram, _ item: Sent, at process: EncryptingProcess) {
         var datagram = random.pick(item.datagrams)
         let count = UInt64(datagram.count)
-        let attack = random.below(5)
+        // A forgery starts from the plaintext, which the pool does not have of a packet.
+        let attack = random.below(message.kind == .fragment ? 3 : 5)
         switch attack {
         case 0: datagram[Int(random.below(count))] ^= 1 << UInt8(random.below(8))
         // The header, where most fields have checks of their own.

@@ -53,6 +53,8 @@ final class EncryptingProcess {
         func next() -> Salt { random.withLock { Salt(low: $0.next(), high: $0.next()) } }
     }
 
+    /// The process's ``PacketPort`` uses the same keys, counters and replay windows.
+    var encryption: DatagramEncryption? { framing.encryption }
     var encrypts: Bool { framing.encrypts }
     func follow(others: MemberSet) { framing.encryption?.follow(others: others.bits) }
     func greeting(toFormer member: ReplicaID) -> DueGreeting? { framing.encryption?.greeting(toFormer: member) }

@@ -71,6 +71,12 @@ package final class Endpoint {
         empty.removeAll()
     }
 
+    /// Runs an engine's turn. Returns when the engine or its transport wants the next one, by the process's clock.
+    package func turn(now: UInt64, ofEngine body: () -> UInt64) -> UInt64 {
+        port?.beginTurn(now: now)
+        return min(body(), port?.dueAt ?? .max)
+    }
+
     func provide(_ buffer: UInt32, at address: UnsafeMutableRawPointer) {
         wire.demand(Int(bitPattern: address) % Limits.pageBytes == 0, "replica \(replica) provides an unaligned buffer")
         if let port {
@@ -151,7 +157,7 @@ package final class Endpoint {
         count -= 1
         if item.kind == .sent { return .sent(token: item.index) }
         given = item.index
-        if item.kind == .packet { item.arrival = port?.receive(wire.pool[item.index], arrivedAt: item.arrivedAt) }
+        if item.kind == .packet { item.arrival = port?.receive(item.index, arrivedAt: item.arrivedAt) }
         if handed != nil, case .batch(let batch, _, _, let frame) = item.arrival {
             handed!.append((frame, Int(batch.payloadBytes)))
             image?.writtenFrames?.remove(frame)

@@ -16,7 +16,7 @@ final class PacketPort {
     /// By the process's own clock.
     @exclusivity(unchecked) private var now: UInt64 = 0
     private let headers: UnsafeMutableRawPointer = .allocate(byteCount: Framing.runHeaderBytes, alignment: 64)
-    private let scratch: UnsafeMutableRawPointer = .allocate(byteCount: WireFormat.datagramBytesMaximum, alignment: 64)
+    private let scratch: UnsafeMutableRawPointer = .allocate(byteCount: EncryptedFrame.bytesMaximum, alignment: 64)
 
     init(_ endpoint: Endpoint, mtuBytes: Int) {
         let wire = endpoint.wire
@@ -26,6 +26,7 @@ final class PacketPort {
             origin: Framings.origin(of: endpoint.replica.index), members: MemberSet.first(wire.members).bits,
             addresses: wire.addresses, plan: FragmentPlan(mtuBytes: mtuBytes, segmentationOffload: true),
             awaitsRepeats: true)
+        framing.encryption = endpoint.process?.encryption
     }
     deinit {
         headers.deallocate()
@@ -41,11 +42,18 @@ final class PacketPort {
     }
 
     /// Returns the batch that a packet completes.
-    func receive(_ packet: Datagram, arrivedAt: UInt64) -> Arrival? {
+    func receive(_ index: UInt32, arrivedAt: UInt64) -> Arrival? {
         let (wire, damaged) = (endpoint.wire, counters[.payloadChecksum])
+        var packet = wire.pool[index]
+        if wire.encryption != nil {
+            // The framing decrypts in place, and other receivers share the pool's bytes.
+            scratch.copyMemory(from: packet.bytes, byteCount: packet.length)
+            packet.bytes = scratch
+        }
         let bytes = UnsafeMutableRawBufferPointer(start: packet.bytes, count: packet.length)
         let message = framing.receive(bytes, from: wire.addresses[packet.from], free: &free, counters: &counters)
             .message
+        guard wire.encryption?.passes(packet: index, as: message, at: endpoint.process!) != false else { return nil }
         transport.note(message, arrivedAt: arrivedAt)
         switch message {
         case .batch(let batch):
@@ -101,23 +109,30 @@ final class PacketPort {
     /// When the next turn is due, by the process's clock.
     var dueAt: UInt64 { transport.hasToken ? now : transport.deadline }
 
+    /// Writes a run's packets to `scratch`, and returns their length.
+    private func write(_ run: PacketRun) -> Int {
+        guard !framing.encrypts else { return framing.encrypt(run, headers: headers, into: scratch).bytes.count }
+        var count = 0
+        return framing.cut(run, headers: headers) { piece, bytes in
+            (scratch + count).copyMemory(from: piece, byteCount: bytes)
+            count += bytes
+        }
+    }
+
     private func sendRuns(isTurnOver: Bool) {
         let wire = endpoint.wire
         while let run = transport.nextRun(framing.slicing, isTurnOver: isTurnOver, now: now) {
             framing.level = endpoint.level
-            var count = 0
-            _ = framing.cut(run, headers: headers) { piece, bytes in
-                (scratch + count).copyMemory(from: piece, byteCount: bytes)
-                count += bytes
-            }
+            let count = write(run)
             func send(to member: ReplicaID?) {
                 for offset in stride(from: 0, to: count, by: framing.plan.segmentBytes) {
                     let packet = UnsafeRawBufferPointer(
                         start: scratch + offset, count: min(framing.plan.segmentBytes, count - offset))
-                    wire.send(packet: packet, from: endpoint, to: member)
+                    wire.send(packet: packet, of: run, from: endpoint, to: member)
                 }
             }
-            let group = transport.multicastReceivers(of: run, unreached: wire.isMulticast ? MemberSet() : run.receivers)
+            let hasMulticast = wire.isMulticast && !wire.isMulticastSilent
+            let group = transport.multicastReceivers(of: run, unreached: hasMulticast ? MemberSet() : run.receivers)
             if !group.isEmpty { send(to: nil) }
             for member in run.receivers.subtracting(group) { send(to: member) }
             transport.noteLeft(run.frame)

@@ -60,15 +60,3 @@ package struct PacketSwitch: Sendable, CustomStringConvertible {
             + (multicastLimitMegabits.map { ", multicast limited to \(Int($0)) Mbit/s" } ?? "")
     }
 }
-
-extension Scenario {
-    /// One run in thirteen sends packets, through a switch until everything is healed. The seeds of the corpus keep their meaning.
-    mutating func drawSwitch() {
-        guard seed % 13 == 3, circumstance == nil, encryption == nil, linkRates.isEmpty else { return }
-        var random = CoreRandom(seed: TriremeSimulator.mixed(0x7377_6974, seed))
-        packetSwitch = PacketSwitch(
-            megabits: (0..<numbers).map { _ in random.pick([100, 1_000, 1_000, 10_000]) },
-            queueBytes: random.pick([8_000, 16_000, 150_000]))
-        packetSwitch?.multicastLimitMegabits = random.pick([nil, nil, nil, 20])
-    }
-}

@@ -16,11 +16,16 @@ package struct PathTrouble: Sendable {
     var lastsNanoseconds: UInt64
     /// In how long a transport notices that nobody hears its multicast.
     static let noticedNanoseconds: UInt64 = 35_000_000
+    /// No narrow path carries a longer packet.
+    private static let narrowPacketBytes: Int = 1_280
 
     func swallows(_ datagram: Datagram, toAll: Bool, now: UInt64) -> Bool {
         let since = now % everyNanoseconds
         guard since < lastsNanoseconds else { return false }
         switch kind {
+        case .long(let bytes) where datagram.kind == .fragment:
+            return datagram.length > min(bytes, Self.narrowPacketBytes)
+        case .multicast where datagram.kind == .fragment: return toAll
         case .long(let bytes): return datagram.kind == .batch && datagram.length > bytes
         case .lane(let lane): return datagram.kind == .batch && datagram.batch.lane == lane
         case .multicast: return toAll && (datagram.kind == .batch || since < Self.noticedNanoseconds)

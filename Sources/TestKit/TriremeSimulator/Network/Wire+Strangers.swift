@@ -19,7 +19,7 @@ extension Wire {
         let index = pool.take(
             datagram.kind, from: datagram.from, batch: datagram.batch, level: datagram.level,
             copying: UnsafeRawBufferPointer(start: datagram.bytes, count: datagram.length))
-        framings.writeHeader(of: pool[index])
+        if datagram.kind != .fragment { framings.writeHeader(of: pool[index]) }
         for member in 0..<members where member != datagram.from.index && (to == nil || to?.index == member) {
             counts.strange += 1
             guard believesStrangers || addresses.accepts(source, from: datagram.from, at: ReplicaID(member)) else {

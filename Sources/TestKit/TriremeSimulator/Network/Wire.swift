@@ -79,7 +79,7 @@ package final class Wire {
     var paces: Bool = false
     var rates: LinkRates?
     /// The MTUs that the senders take in turn. Empty: batches travel whole, as on loopback.
-    var packetMTUs: [Int] = []
+    package var packetMTUs: [Int] = []
     @exclusivity(unchecked) var packetSwitch: PacketSwitch?
     /// By machine: the origins whose multicast of packets the switch does not give it.
     @exclusivity(unchecked) var leftGroups: InlineArray<16, MemberSet> = InlineArray(repeating: MemberSet())
@@ -178,9 +178,10 @@ package final class Wire {
         pool.release(index)
     }
     /// Sends a datagram as the framing has made it.
-    func send(packet: UnsafeRawBufferPointer, from: Endpoint, to: ReplicaID?) {
+    func send(packet: UnsafeRawBufferPointer, of run: PacketRun, from: Endpoint, to: ReplicaID?) {
         let index = pool.take(.fragment, from: from.replica, batch: .none, level: from.level, copying: packet)
         counts.packets += 1
+        encryption?.note(packet: index, of: run, from: from.process!)
         dispatch(index, from: from, to: to)
         if archive != nil { keep(index, incarnation: from.incarnation) }
         pool.release(index)

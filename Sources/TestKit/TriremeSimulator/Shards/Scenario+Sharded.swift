@@ -28,7 +28,7 @@ extension Scenario {
         // With coarse clocks, entries of different shards often have the same time.
         let tick: UInt64 = random.pick([1, 1, 4_000])
         let shards = (0..<count).map { number in
-            var shard = Mix.retrying.scenario(seed: number == 0 ? seed : random.below(1 << 40))
+            var shard = Mix.retrying.basicScenario(seed: number == 0 ? seed : random.below(1 << 40))
             shard.faults.append(.slowDisk)
             if seed % 2 == 1 {
                 shard.timing.restNanoseconds = 4 * shard.timing.heartbeatNanoseconds

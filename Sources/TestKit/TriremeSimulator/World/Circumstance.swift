@@ -53,7 +53,7 @@ package enum Circumstance: String, CaseIterable, Sendable {
 
 extension Mix {
     /// The run of a seed under a circumstance, which may be another than the seed's own.
-    package func scenario(seed: UInt64, under circumstance: Circumstance) -> Scenario {
+    func story(seed: UInt64, under circumstance: Circumstance) -> Scenario {
         var random = CoreRandom(seed: seed &* 0x2545_F491_4F6C_DD1D &+ 0xC1)
         var s = story(seed: seed)
         if circumstance == .manyMembers { s = Self.large(seed: seed, mix: self, &random) }

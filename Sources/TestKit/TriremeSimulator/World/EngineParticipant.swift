@@ -220,7 +220,7 @@ extension Scenario {
         settings.refuseAfterNanoseconds = refuseAfterNanoseconds
         settings.refusesWhenDiverged = refusesWhenDiverged
         settings.waitsForSlowMembers = waitsForSlowMembers
-        if packetSwitch != nil { settings.spanHosts(followsPath: seed % 2 == 0) }
+        if sendsPackets { settings.spanHosts(followsPath: seed % 2 == 0) }
         if ring ?? usesRing { settings.way = .ring }
         return settings
     }

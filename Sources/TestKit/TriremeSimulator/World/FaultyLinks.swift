@@ -70,7 +70,7 @@ package struct FaultyLinks: Sendable, CustomStringConvertible {
         let stuck = scenario.timing.stuckNanoseconds * 1_024 / slowest + 8 * scenario.diskLatencyNanoseconds
         // Short stories shrink the core's timeouts, but not those of the packet transport and the ring.
         let hasOwnTimeouts =
-            scenario.packetSwitch != nil || world.nodes.indices.contains { world.report(of: $0)?.way == .ring }
+            scenario.sendsPackets || world.nodes.indices.contains { world.report(of: $0)?.way == .ring }
         let bound = max(4 * stuck, hasOwnTimeouts ? 2_000_000_000 : 0)
         var waiting: [Int: (command: Int, since: UInt64)] = [:]
         func submit(for nanoseconds: UInt64, judging sound: MemberSet) {

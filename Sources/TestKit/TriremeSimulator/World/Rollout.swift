@@ -47,12 +47,12 @@ extension Scenario {
         return release == .newest ? newestBuild(replica, incarnation: incarnation) : release
     }
     private func release(_ replica: ReplicaID, incarnation: Int) -> Program {
-        if workload.sessions?.startsNewest ?? workload.reads?.startsNewest == true { return .newest }
+        if startsNewest || workload.sessions?.startsNewest ?? workload.reads?.startsNewest == true { return .newest }
         guard isUpgraded else { return .only }
         guard mix != .discordant else { return .newest }
         // In memory every restart forgets, so that nobody upgrades such a cluster.
         guard !isVolatile else { return seed % 2 == 0 || mix.changesMembers ? .newest : .older }
-        guard packetSwitch == nil || seed % 4 == 1 else { return .newest }
+        guard !sendsPackets || seed % 4 == 1 else { return .newest }
         guard seed % 4 > 0 || incarnation > 1, ![.combined, .distant, .changing].contains(mix) || seed % 4 == 1 else {
             return .newest
         }

@@ -3,7 +3,7 @@ import TriremeCore
 
 /// What the runs of seeds are drawn from.
 package enum Mix: String, CaseIterable, Sendable {
-    /// The common sizes and the faults of networks, processes and power. Its seeds keep their meaning.
+    /// The common sizes and the faults of networks, processes and power.
     case standard
     /// One to seven replicas, every counting quorum system, all faults, and a quorum that heals before the others.
     case wide
@@ -39,13 +39,29 @@ package enum Mix: String, CaseIterable, Sendable {
     /// Whether disks are replaced and epochs begin. In the end every replica has to vote again.
     var changesMembers: Bool { self == .returning || self == .combined || self == .changing }
 
-    package func scenario(seed: UInt64) -> Scenario {
+    /// - Parameter circumstance: stands in the place of the seed's own.
+    package func scenario(seed: UInt64, under circumstance: Circumstance) -> Scenario {
+        addTransport(to: story(seed: seed, under: circumstance))
+    }
+    package func scenario(seed: UInt64) -> Scenario { addTransport(to: basicScenario(seed: seed)) }
+
+    private func addTransport(to basic: Scenario) -> Scenario {
+        let place = Scenario.place(of: basic.seed, in: self)
+        guard !keepsRun(of: basic.seed), place < Scenario.packetPlaces else { return basic }
+        var scenario = basic
+        scenario.drawPackets()
+        for shard in scenario.otherShards.indices { scenario.otherShards[shard].drawPackets() }
+        return scenario
+    }
+
+    /// The whole run of a kept seed.
+    func basicScenario(seed: UInt64) -> Scenario {
         guard self != .sharded, self != .transfers else { return story(seed: seed) }
         var scenario =
-            Circumstance.drawn(seed: seed, in: self).map { self.scenario(seed: seed, under: $0) } ?? story(seed: seed)
+            Circumstance.drawn(seed: seed, in: self).map { story(seed: seed, under: $0) } ?? story(seed: seed)
         if self == .combined, seed % 3 == 2 { scenario.drawChanges() }
         if changesMembers { scenario.drawLinkRates() }
-        if self != .standard { scenario.drawSwitch() }
+        if self != .standard { scenario.drawUnequalMTUs() }
         // Whoever hears too few of the others cannot come back from a restart.
         scenario.isUpgraded = self != .standard && scenario.circumstance != .bridgedMember
         // Half of the runs get down to the shortest suspicion timeouts, and measure and place their sequencers meanwhile.

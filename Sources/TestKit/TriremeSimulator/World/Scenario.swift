@@ -42,7 +42,9 @@ package struct Scenario: Sendable {
     package var links = LinkConditions()
     /// Bytes a second of the link into each machine, or 0 for no limit. Without any, nobody paces.
     package var linkRates: [UInt64] = []
-    /// With a switch, batches travel as numbered packets from cluster version 16 on.
+    /// The MTUs that the senders take in turn. With any, batches travel as numbered packets from cluster version 16 on.
+    package var packetMTUs: [Int] = []
+    /// It limits the packets until everything is healed.
     package var packetSwitch: PacketSwitch?
     package var diskLatencyNanoseconds: UInt64 = 50_000
     package var faults: [Fault] = []
@@ -92,6 +94,8 @@ package struct Scenario: Sendable {
     package var announced: [Int] = []
     /// Whether its replicas run programs of different versions.
     package var isUpgraded = false
+    /// Every replica runs the newest release from its first start.
+    package var startsNewest: Bool = false
     /// Replicas whose disks are bad, and what these do.
     package var frail = MemberSet()
     package var damage: [DamageFault] = []
@@ -199,7 +203,9 @@ package struct Scenario: Sendable {
             wallClockOffsets[i] = Int64(random.below(2 * tenYears)) - Int64(tenYears)
         }
     }
-    package var summary: String { story + (packetSwitch.map { ", \($0)" } ?? "") }
+    package var summary: String {
+        story + (sendsPackets ? ", packets at MTUs \(packetMTUs)" : "") + (packetSwitch.map { ", \($0)" } ?? "")
+    }
     private var story: String {
         "n = \(members), quorums \(quorums), log \(segments) × \(segmentBytes), "
             + "faults [\(faults.map { "\($0)" }.joined(separator: " "))]"

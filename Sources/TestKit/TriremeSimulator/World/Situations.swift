@@ -106,6 +106,8 @@ package struct Situations: Sendable {
     package var excuses: [Excuse: Int] = [:]
     /// Turns in which a receiver's advice limited a lane.
     package var pacedTurns: Int = 0
+    /// Clusters that have sent a packet.
+    package var packetRuns: Int = 0
     package var repeatedPackets: Int = 0
     /// Of fast rounds.
     package var fast = FastCounts()
@@ -137,6 +139,7 @@ package struct Situations: Sendable {
         ("acknowledged", \.acknowledged), ("held for copies", \.heldAnswers),
         ("reads by a round", \.reads.byRound), ("reads by a batch", \.reads.byBatch),
         ("reads at a position", \.reads.atLeast), ("local reads", \.reads.local),
+        ("runs with packets", \.packetRuns),
     ]
     /// Of runs that are under a circumstance, which those of the standard mix are not.
     package nonisolated(unsafe) static let ofCircumstances: [(name: String, count: WritableKeyPath<Situations, Int>)] =
@@ -171,7 +174,8 @@ package struct Situations: Sendable {
     ]
     /// Of the encrypted mix.
     package nonisolated(unsafe) static let ofEncryption: [(name: String, count: WritableKeyPath<Situations, Int>)] = [
-        ("decrypted", \.encryption.decrypted), ("replays refused", \.encryption.replays),
+        ("decrypted", \.encryption.decrypted), ("packets decrypted", \.encryption.packets),
+        ("replays refused", \.encryption.replays),
         ("of unknown starts", \.encryption.unknownStarts), ("changed", \.encryption.changed),
         ("forged", \.encryption.forged),
         ("switched on", \.encryption.switches), ("rotations", \.encryption.rotations),

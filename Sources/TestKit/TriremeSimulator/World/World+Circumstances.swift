@@ -63,6 +63,7 @@ extension World {
         }
         var theirs = Scenario(seed: scenario.seed, quorums: scenario.quorums)
         theirs.timing = scenario.timing
+        (theirs.packetMTUs, theirs.startsNewest) = (scenario.packetMTUs, scenario.startsNewest)
         theirs.batchBytes = scenario.batchBytes
         (theirs.segments, theirs.segmentBytes) = (scenario.segments, scenario.segmentBytes)
         theirs.snapshotPaddingBytes = scenario.snapshotPaddingBytes

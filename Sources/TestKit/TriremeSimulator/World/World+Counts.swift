@@ -31,6 +31,7 @@ extension World {
         situations.replayed = wire.counts.replayed
         situations.replayedFormer = wire.counts.replayedFormer
         if let encryption = wire.encryption { situations.encryption = encryption.counts }
+        situations.packetRuns = min(1, wire.counts.packets)
         situations.repeatedPackets = wire.counts.repeatedPackets
         situations.strange = wire.counts.strange
         situations.swallowed = wire.counts.swallowed

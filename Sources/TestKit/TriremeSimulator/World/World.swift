@@ -79,9 +79,7 @@ package final class World {
         wire.witness.epochs = epochs
         wire.conditions = scenario.links
         if !scenario.linkRates.isEmpty { (wire.paces, wire.rates) = (true, LinkRates(scenario.linkRates)) }
-        if let packetSwitch = scenario.packetSwitch {
-            (wire.packetSwitch, wire.packetMTUs) = (packetSwitch, [1_500, 576])
-        }
+        (wire.packetSwitch, wire.packetMTUs) = (scenario.packetSwitch, scenario.packetMTUs)
         wire.believesStrangers = scenario.believesStrangers
         wire.witness.frail = scenario.frail
         let printed = trace.isPrinting ? trace : nil
@@ -219,10 +217,8 @@ package final class World {
         if let encryption = wire.encryption { encryption.greet(from: node.endpoint!, now: node.local(queue.now)) }
         let (link, epoch) = (node.endpoint?.link, participant.epoch)
         link?.tick(node.endpoint!)
-        let port = node.endpoint?.port
-        port?.beginTurn(now: node.local(queue.now))
-        let due = min(
-            participant.turn(now: node.local(queue.now), wallClock: node.wall(queue.now)), port?.dueAt ?? .max)
+        let local = node.local(queue.now)
+        let due = node.endpoint!.turn(now: local) { participant.turn(now: local, wallClock: node.wall(queue.now)) }
         if node.frozenHears == nil { observe(node, participant) } else { observeThawed(node, participant) }
         guard node.isUp else { return }
         if let link {

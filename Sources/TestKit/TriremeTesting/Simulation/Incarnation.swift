@@ -26,7 +26,7 @@ final class Incarnation {
         let pool = BufferPool(
             batchBytes: settings.batchBytes, own: settings.ownBuffers, receive: settings.receiveBuffers,
             reserve: EngineSettings.reserveBuffers)
-        let gateway = ClientGateway(pool: pool, windowBatches: settings.windowBatches, wake: {}, clock: { 0 })
+        let gateway = ClientGateway(pool: pool, windowBatches: settings.inFlightMaximum, wake: {}, clock: { 0 })
         let host = makeHost(gateway)
         settings.core.knows.machine = try Self.version(host.state[0].newestVersion)
         settings.core.offers = settings.core.knows
@@ -66,7 +66,9 @@ final class Incarnation {
     }
 
     /// Returns when it wants its next turn.
-    func turn(now: UInt64, wallClock: UInt64) -> UInt64 { engine.turn(now: now, wallClock: wallClock) }
+    func turn(now: UInt64, wallClock: UInt64) -> UInt64 {
+        endpoint.turn(now: now) { engine.turn(now: now, wallClock: wallClock) }
+    }
     /// What the reactor asks before it sleeps.
     var hasWork: Bool { gateway.hasWork && engine.maySeal || gateway.hasRepliesToMove || engine.hasNewReads }
     /// Takes a reading of another member's clock, as if that had come over the network at its last turn.

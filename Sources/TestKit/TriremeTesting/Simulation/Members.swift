@@ -59,11 +59,12 @@ final class Members {
         scenario.batchBytes = Self.batchBytes
         (scenario.segments, scenario.segmentBytes) = (8, 131_072 * (1 + quorums.members / 6))
         scenario.refuseAfterNanoseconds = 1_000_000_000
+        scenario.packetMTUs = [1_500]
         self.scenario = scenario
         wire = TriremeSimulator.Wire(
             queue: queue, members: quorums.members, batchBytes: scenario.batchBytes, random: random.fork(),
             referee: log.referee)
-        wire.isWatched = false
+        (wire.isWatched, wire.packetMTUs) = (false, scenario.packetMTUs)
         members = (0..<quorums.members).map {
             Member(
                 image: DiskImage(
