@@ -6,7 +6,7 @@
     @Suite struct EncryptedMixTests {
         @Test func onlyFreshDatagramsOfMembersAreAcceptedThroughEveryFault() {
             var situations = Situations()
-            for seed in 1...12 as ClosedRange<UInt64> {
+            for seed in Array(1...7) + Array(211...215) as [UInt64] {
                 let result = World(Mix.encrypted.scenario(seed: seed), factory: EngineParticipant.maker()).run()
                 #expect(result.violation == nil)
                 situations.add(result.situations)

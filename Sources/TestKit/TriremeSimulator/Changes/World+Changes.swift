@@ -155,7 +155,8 @@ extension World {
     }
 
     /// Whether every change is finished, every member has reached its epoch, and every removed machine has exited.
-    var areChangesFinished: Bool {
+    var areChangesFinished: Bool { areChangesFinished(executedSlot: ledger.items.last?.slot ?? 0) }
+    func areChangesFinished(executedSlot: UInt64) -> Bool {
         guard let memberOperator else { return true }
         let epoch = epochs.newest
         guard memberOperator.request == nil, epoch.shape.leaving.isEmpty,
@@ -164,7 +165,7 @@ extension World {
         return nodes.allSatisfy { node in
             guard !epoch.shape.members.contains(node.replica) else {
                 return node.place == .member && node.participant?.epoch == epoch.number
-                    && node.executedSlot >= ledger.items.last?.slot ?? 0
+                    && node.executedSlot >= executedSlot
             }
             return node.place != .removed || wire.encryption?.keys.lacksNewestSecret(node.replica.index) == true
         }

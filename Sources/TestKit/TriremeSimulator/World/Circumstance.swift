@@ -206,7 +206,7 @@ extension Scenario {
         }
     }
 
-    private mutating func makeRoom(segments: Int, bytes: Int) {
+    mutating func makeRoom(segments: Int, bytes: Int) {
         self.segments = max(self.segments, segments)
         while self.segments * segmentBytes < bytes { segmentBytes *= 2 }
     }

@@ -220,8 +220,8 @@ extension Scenario {
         settings.refuseAfterNanoseconds = refuseAfterNanoseconds
         settings.refusesWhenDiverged = refusesWhenDiverged
         settings.waitsForSlowMembers = waitsForSlowMembers
-        if sendsPackets { settings.spanHosts(followsPath: seed % 2 == 0) }
-        if ring ?? usesRing { settings.way = .ring }
+        if sendsPackets { settings.spanHosts(followsPath: seed % 2 == 0 || recovery != nil) }
+        if usesRing { settings.way = .ring }
         return settings
     }
     /// Votes go to the sequencer first in one run of four.
@@ -231,7 +231,8 @@ extension Scenario {
         return mix != .standard && numbers > 1 && random.below(4) == 0
     }
     /// Batches go along a ring in one run of four. Drawn apart, so that all else stays as it was.
-    private var usesRing: Bool {
+    var usesRing: Bool {
+        if let ring { return ring }
         var random = CoreRandom(seed: seed &* 0x2545_F491 &+ 0x41B6)
         return mix != .standard && numbers > 2 && random.below(4) == 0
     }

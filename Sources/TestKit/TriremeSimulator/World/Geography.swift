@@ -59,6 +59,11 @@ extension Scenario {
         return s
     }
 
+    /// A read may need a whole decision. A replica whose timeout is shorter refuses every such read, as it was told to.
+    mutating func fitRefusals(toRoundTrip roundTrip: UInt64) {
+        if refuseAfterNanoseconds > 0 { refuseAfterNanoseconds = max(refuseAfterNanoseconds, 6 * roundTrip) }
+    }
+
     private static func drawGeography(members: Int, _ random: inout CoreRandom) -> Geography {
         let farthest: UInt64 = random.pick([0, 20_000_000, 150_000_000, 400_000_000])
         var trips = [[UInt64]](repeating: [UInt64](repeating: 0, count: members), count: members)

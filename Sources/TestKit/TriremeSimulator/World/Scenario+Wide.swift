@@ -46,10 +46,13 @@ package enum Mix: String, CaseIterable, Sendable {
     package func scenario(seed: UInt64) -> Scenario { addTransport(to: basicScenario(seed: seed)) }
 
     private func addTransport(to basic: Scenario) -> Scenario {
-        let place = Scenario.place(of: basic.seed, in: self)
-        guard !keepsRun(of: basic.seed), place < Scenario.packetPlaces else { return basic }
+        guard !keepsRun(of: basic.seed) else { return basic }
         var scenario = basic
+        scenario.fitRefusals(toRoundTrip: basic.geography?.roundTrips.joined().max() ?? 0)
+        let place = Scenario.place(of: basic.seed, in: self)
+        guard place < Scenario.packetPlaces else { return scenario }
         scenario.drawPackets()
+        if place == 0 { scenario.drawRecovery() }
         for shard in scenario.otherShards.indices { scenario.otherShards[shard].drawPackets() }
         return scenario
     }

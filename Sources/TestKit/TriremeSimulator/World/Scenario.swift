@@ -120,6 +120,8 @@ package struct Scenario: Sendable {
     package var processors = 1
     /// Distances and slow disks; `nil`: one building.
     package var geography: Geography?
+    /// Unequal distances, and a load that goes on after healing.
+    package internal(set) var recovery: RecoveryPlan?
     package var sequencerPolicy = SequencerPolicy.anywhere
     /// Whether batches go along a ring; `nil`: drawn from the seed.
     package var ring: Bool?
@@ -214,6 +216,7 @@ package struct Scenario: Sendable {
             + (changes.map { ", changes towards \($0.goal) among \($0.numbers) numbers" } ?? "")
             + (linkRates.isEmpty ? "" : ", links \(linkRates)") + (encryption == nil ? "" : ", encrypted")
             + (circumstance.map { ", \($0)" } ?? "")
+            + (recovery.map { ", \($0)" } ?? "")
             + (geography.map { ", \($0), sequencer \(sequencerPolicy)" } ?? "")
     }
 }

@@ -108,6 +108,8 @@ package struct Situations: Sendable {
     package var pacedTurns: Int = 0
     /// Clusters that have sent a packet.
     package var packetRuns: Int = 0
+    /// How often a cluster came back under a lasting load.
+    package var recoveries: Int = 0
     package var repeatedPackets: Int = 0
     /// Of fast rounds.
     package var fast = FastCounts()
@@ -139,7 +141,7 @@ package struct Situations: Sendable {
         ("acknowledged", \.acknowledged), ("held for copies", \.heldAnswers),
         ("reads by a round", \.reads.byRound), ("reads by a batch", \.reads.byBatch),
         ("reads at a position", \.reads.atLeast), ("local reads", \.reads.local),
-        ("runs with packets", \.packetRuns),
+        ("runs with packets", \.packetRuns), ("recoveries under load", \.recoveries),
     ]
     /// Of runs that are under a circumstance, which those of the standard mix are not.
     package nonisolated(unsafe) static let ofCircumstances: [(name: String, count: WritableKeyPath<Situations, Int>)] =

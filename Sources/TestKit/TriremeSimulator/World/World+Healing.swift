@@ -17,7 +17,7 @@ extension World {
     /// The bound has passed, and not all that was asked for is done.
     private func judgeStandstill() {
         guard !isHopeful else {
-            for node in nodes { trace.note(queue.now, node.replica.index, node.participant?.account ?? "is down") }
+            traceAccounts()
             referee.report(
                 "no progress: \(scenario.progressBoundNanoseconds / 1_000_000) ms after \(asked == .all ? "healing" : "quorum \(healed) healed") "
                     + machines.map { "replica \($0.replica) \(standing($0))" }.joined(separator: ", ")
@@ -29,7 +29,10 @@ extension World {
         if asked == .quorum { healAll() } else { endRun() }
     }
 
-    private func standing(_ node: Node) -> String {
+    func traceAccounts() {
+        for node in nodes { trace.note(queue.now, node.replica.index, node.participant?.account ?? "is down") }
+    }
+    func standing(_ node: Node) -> String {
         guard let application = node.application else { return "is down" }
         return
             "has executed \(application.count) of \(ledger.items.count) batches (\(node.role), slot \(node.commitIndex)"
@@ -74,6 +77,14 @@ extension World {
     private func settle() {
         phase = .settling
         schedulePhase(after: scenario.settleNanoseconds)
+    }
+    /// Runs until everything is healed. The settling then takes as long as the judge needs.
+    func settleUnderLoad(_ plan: RecoveryPlan) {
+        while phase != .settling || asked != .all { guard step() else { return } }
+        schedulePhase(after: .max / 4)
+        var judge = RecoveryJudge(plan, in: self)
+        judge.judgeHealing()
+        schedulePhase(after: 0)
     }
     private func mend(_ node: Node) {
         node.image.mend()
@@ -174,7 +185,7 @@ extension World {
     /// Whether it has to execute commands and to serve clients.
     private func serves(_ node: Node) -> Bool { !isExcused(node) && !node.isWitness }
     /// Whether the disks that the world has left alone are a quorum, or can bring the one other back.
-    private var isHopeful: Bool {
+    var isHopeful: Bool {
         // The operator asks for nothing that leaves too few.
         guard memberOperator == nil else { return true }
         let quorums = epochs.newest.quorums

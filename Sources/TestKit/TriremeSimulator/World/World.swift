@@ -99,6 +99,7 @@ package final class World {
         images = DurableImages(
             referee: referee, epochs: epochs, entries: entries, witness: wire.witness, images: nodes.map(\.image))
         if let geography = scenario.geography { lay(geography) }
+        if let plan = scenario.recovery { wire.distances = plan.distances }
         if let wrong = scenario.wrongClock { setClocks(wrong: wrong) }
         if scenario.faults.contains(.replay) { wire.archive = Archive() }
         if let mode = scenario.encryption { wire.encryption = EncryptedWire(wire, mode: mode, random: random.fork()) }
@@ -122,6 +123,7 @@ package final class World {
             run(until: scenario.healAtNanoseconds / 2)
             links.begin(in: self)
         }
+        if let plan = scenario.recovery { settleUnderLoad(plan) }
         while step() {}
         if referee.violation == nil, excuses.isEmpty { scenario.faultyLinks?.judge(self) }
         return result()
