@@ -14,6 +14,7 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any
 
+import troubles
 from switched import DEEP_QUEUE_BYTES, Cluster, Load, Switch, TCPFlows, Traffic, megabits, set_command, wait_for
 
 # A datagram's kind is the sixth byte after the UDP header.
@@ -55,9 +56,9 @@ class Conditions:
         load = Load(cluster, range(origins))
         rate = self.rate(load)
         again = (cluster.total("bytesRepeated") + cluster.total("repairedBytes")) / max(1, cluster.total("ownPayloadBytes"))
-        troubles = {"elections": cluster.total("elections") - elections, "snapshots": cluster.total("snapshotsInstalled"), "errors": load.errors}
+        mishaps = {"elections": cluster.total("elections") - elections, "snapshots": cluster.total("snapshotsInstalled"), "errors": load.errors}
         cluster.end()
-        return Row(condition, rate, remark=", ".join([f"{100 * again:.1f} % sent again", *(f"{n} {name}" for name, n in troubles.items() if n)]))
+        return Row(condition, rate, remark=", ".join([f"{100 * again:.1f} % sent again", *(f"{n} {name}" for name, n in mishaps.items() if n)]))
 
     def loss(self, percent: int) -> Row:
         with Switch(3, self.link) as switch:
@@ -147,6 +148,10 @@ class Conditions:
             rates = megabits(*(Load(cluster, [origin]) for origin, cluster in enumerate(clusters)), seconds=self.seconds)
             return Row("two clusters into one port, queue of 150 KB", sum(rates), remark=" and ".join(f"{rate:.1f}" for rate in rates))
 
+    def trouble(self, measure: Callable[[dict[str, Any]], tuple[str, str]]) -> Row:
+        condition, remark = measure(self.settings)
+        return Row(condition, None, remark=remark)
+
     def lone_loss(self, what: str, kind: int, short_kind: int) -> Row:
         """Two voters, so that every loss matters. A fifth of the commands lose the message, so the 90th percentile is their median,
         and the 40th is that of the others. A cluster without lone batches takes every second command, so that both meet the same noise."""
@@ -189,6 +194,11 @@ ROWS: dict[str, Callable[[Conditions], Iterable[Row]]] = {
     "bbr": lambda c: (c.beside_tcp(queue, "bbr") for queue in (40, 1000)),
     "clusters": lambda c: [c.two_clusters()],
     "lone": lambda c: (c.lone_loss(*message) for message in (("batch", 1, 43), ("cut", 17, 43), ("vote", 16, 44))),
+    "outage": lambda c: [c.trouble(troubles.distant_outage)],
+    "distant-loss": lambda c: [c.trouble(troubles.distant_loss)],
+    "cable": lambda c: [c.trouble(troubles.bad_cable)],
+    "route": lambda c: [c.trouble(troubles.longer_route)],
+    "small-log": lambda c: [c.trouble(troubles.small_log)],
 }
 
 

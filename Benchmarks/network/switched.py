@@ -84,11 +84,16 @@ class Switch(contextlib.ExitStack):
         super().__init__()
         self.bridge = Namespace(self)
         self.bridge.run("ip link add br0 type bridge mcast_snooping 0", "ip link set br0 promisc on up")
-        self.hosts = [Namespace(self) for _ in range(hosts)]
-        for number, host in enumerate(self.hosts):
+        self.hosts: list[Namespace] = []
+        for number in range(hosts):
+            host = self.add_host()
             self.bridge.run(f"ip link add p{number} type veth peer name eth0 netns {host.path}", f"ip link set p{number} master br0 up")
             host.run(f"ip addr add {address(number)}/24 dev eth0", "ip link set eth0 gso_max_segs 1 up")
             self.shape(number, megabits, queue_bytes)
+
+    def add_host(self) -> Namespace:
+        self.hosts.append(Namespace(self))
+        return self.hosts[-1]
 
     def __exit__(self, *failure: Any) -> Literal[False]:
         super().__exit__(*failure)
@@ -115,7 +120,8 @@ def set_command(key: bytes, size: int) -> bytes:
 class Cluster:
     """`trireme serve` on the first hosts, by default in memory. Clusters on one switch need different numbers."""
 
-    def __init__(self, switch: Switch, members: int, number: int = 0, encrypts: bool = False, program: str = TRIREME, **settings: Any) -> None:
+    def __init__(self, switch: Switch, members: int, number: int = 0, encrypts: bool = False, program: str = TRIREME,
+                 sites: list[str] | None = None, **settings: Any) -> None:
         self.switch, self.port, self.members = switch, 6379 + number, range(members)
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="trireme-switch.", dir=os.environ.get("TMPDIR", "/var/tmp")))
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
@@ -128,7 +134,8 @@ class Cluster:
         (self.folder / "cluster.json").write_text(json.dumps({
             "clusterID": secrets.token_hex(16), "interface": "eth0", "durability": "memory", "pollMicroseconds": 0,
             "group": {"address": f"239.81.{number}.1", "port": 7400 + 100 * number}, "log": {"segmentMebibytes": 16, "segments": 12},
-            "members": [{"id": host, "address": address(host), "respPort": self.port} for host in self.members]} | settings))
+            "members": [{"id": host, "address": address(host), "respPort": self.port} | ({"site": sites[host]} if sites else {})
+                        for host in self.members]} | settings))
         for host in self.members:
             self.start(host, "--format", program=program)
         self.await_ready()

@@ -7,6 +7,7 @@ import Trireme
 import TriremeAccess
 import TriremeCore
 import TriremeKeyValue
+import TriremeRuntime
 import TriremeStorage
 import TriremeTransport
 
@@ -130,6 +131,8 @@ private func takeDatagrams(_ bytes: [UInt8]) {
             _ = SnapshotOffer.decode(body, members: members)
             _ = Digests.decode(body)
             _ = SnapshotPull.decode(body)
+            _ = CatchUpPull.decode(body, founders: members)
+            _ = CatchUpPace.decode(body)
             core.step(.message(kind, from: from, body: body), into: &effects)
             effects.removeAll()
         }

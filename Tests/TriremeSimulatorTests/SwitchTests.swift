@@ -58,11 +58,12 @@ import TriremeTransport
         let cluster = try SwitchedCluster(links(50, 50, 50))
         cluster.packetSwitch.multicastLimitMegabits = 5
         #expect(rate(cluster, after: 3) >= 21)
+        #expect(cluster.megabits(seconds: 4) >= 36, "a trial of multicast costs little")
         #expect(
             cluster.report(of: 0).waySentence.contains("multicast loses too many packets on the way to replica 1, 2"))
         cluster.packetSwitch.multicastLimitMegabits = nil
         settle(cluster)
-        cluster.run(seconds: 26)
+        cluster.run(seconds: 5)
         #expect(rate(cluster, after: 2) >= 41)
         #expect(cluster.changes(at: 0).last == .multicast(ReplicaID(2)))
     }
@@ -109,8 +110,8 @@ import TriremeTransport
         for id in 0..<2 { #expect(cluster.report(of: id).members[2].link.lossPerMillion < 1_000_000) }
     }
 
-    /// The voter lacks about 15 MB, which take 13 s on its link.
-    @Test(arguments: [(500_000, 3.0, 1), (40_000_000, 18, 0)] as [(Int, Double, UInt64)], [(0, 1), (1, 0)])
+    /// The voter lacks about 17 MB, which take 17 s beside the statuses on its link.
+    @Test(arguments: [(500_000, 3.0, 1), (40_000_000, 20, 0)] as [(Int, Double, UInt64)], [(0, 1), (1, 0)])
     func aQuorumThatNeedsTheSlowVoterTakesTheShorterWay(
         _ state: (bytes: Int, pauseSeconds: Double, snapshots: UInt64), _ member: (origin: Int, dead: Int)
     ) throws {
@@ -235,6 +236,7 @@ import TriremeTransport
             $0.catchUpLinkBytesPerSecond = 6_250_000
         }
         cluster.drop { _, from, to in from == 2 || to == 2 }
+        cluster.run(seconds: 0.3)
         cluster.submit(at: [0], batches: 1_000, payloadBytes: 8)
         cluster.run(seconds: 3)
         cluster.drop(where: nil)
@@ -246,6 +248,7 @@ import TriremeTransport
     @Test func aSnapshotInMemoryThatTakesSecondsIsKeptForItsReceiver() throws {
         let cluster = try SwitchedCluster(links(1e4, 1e4, 1e4), snapshotBytes: 150_000_000)
         cluster.drop { _, from, to in from == 2 || to == 2 }
+        cluster.run(seconds: 0.3)
         cluster.submit(at: [0], batches: 1_000, payloadBytes: 8)
         cluster.run(seconds: 3)
         cluster.drop(where: nil)

@@ -63,9 +63,8 @@ import TriremeTransport
     @Test mutating func anotherPortComesBeforeUnicast() {
         #expect(periods(10, multicastLoss: 15, unicastLoss: 0) == [])
         #expect(periods(4, multicastLoss: 60, unicastLoss: 0) == [.newPort(ofMulticast: true), .unicast])
-        // The trial after 30 s fails without a word, and the next one comes after 60 s.
-        #expect(periods(70, multicastLoss: 60, unicastLoss: 0) == [])
-        #expect(periods(100, multicastLoss: 0, unicastLoss: 0) == [])
+        // The trials fail without a word. However long that lasts, multicast returns within 10 s.
+        #expect(periods(700, multicastLoss: 60, unicastLoss: 0) == [])
         #expect(periods(20, multicastLoss: 0, unicastLoss: 0) == [.multicast])
     }
 
@@ -98,14 +97,14 @@ import TriremeTransport
         #expect(Array(AnyIterator(transport.takeToken)).count == PacketTransport.catchUpBatches)
     }
 
-    @Test func aRefusalThatNoRouteExplainsLowersTheMTUForAMinute() {
+    @Test func aRefusalThatNoRouteExplainsLowersTheMTUForSeconds() {
         var ceiling = MTUCeiling(bytes: 1_500, interfaceBytes: 1_500, now: 0)
         let falls = [nil, 1_500, 1_450].map {
             ceiling.noteRefusal(interfaceBytes: 1_500, routeBytes: 1_500, tooLong: $0, now: 0)
         }
-        ceiling.review(interfaceBytes: 1_500, now: 59_000_000_000) { 1_500 }
+        ceiling.review(interfaceBytes: 1_500, now: 4_000_000_000) { 1_500 }
         #expect(falls == [false, true, true] && ceiling.bytes == 1_400)
-        ceiling.review(interfaceBytes: 1_500, now: 60_000_000_000) { 1_500 }
+        ceiling.review(interfaceBytes: 1_500, now: 5_000_000_000) { 1_500 }
         #expect(ceiling.bytes == 1_500)
     }
 }

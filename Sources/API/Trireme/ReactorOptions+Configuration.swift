@@ -116,7 +116,9 @@ extension ReactorOptions {
             multicastAddress: try Self.address(configuration.group.address), port: configuration.group.port)
         if let link = HostLink(network) {
             if let rate = link.bytesPerSecond { engine.catchUpLinkBytesPerSecond = rate }
-            if !link.isLoopback { engine.spanHosts(followsPath: configuration.windowBatches == nil) }
+            if !link.isLoopback || configuration.sendsPacketsOnLoopback {
+                engine.spanHosts(followsPath: configuration.windowBatches == nil)
+            }
         }
         self.init(
             engine: engine, network: network,
@@ -145,6 +147,7 @@ extension ReactorOptions {
         if configuration.share == nil { (introduction.respPort, introduction.site) = (own.respPort, own.site) }
         self.network.batchBytes = configuration.batchBytes
         self.network.mtuBytes = configuration.mtu
+        if configuration.sendsPacketsOnLoopback { self.network.paces = true }
         self.network.unicastOnly = configuration.way != .multicast
         io =
             switch configuration.io {

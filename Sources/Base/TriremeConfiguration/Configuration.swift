@@ -326,6 +326,8 @@ public struct Configuration: Sendable, Equatable {
     /// others' throughput must not suffer. The disks of both give it the same share of their time.
     /// Batches that others lost are sent again within a share as large.
     public var catchUpPercent: Int = 10
+    /// Gives loopback the receipts and the pacing of a real network, so that tests run the path that users run. All members need the same value.
+    package var sendsPacketsOnLoopback: Bool = false
     /// What a replica does when its ``StateMachine/digest`` differs from that of a majority which agrees.
     public var onDivergence: OnDivergence = .alarm
     /// Set by `trireme serve`, which refuses whatever its cluster file says.

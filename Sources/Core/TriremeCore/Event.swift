@@ -60,6 +60,9 @@ public enum DatagramKind: UInt8, Sendable, CaseIterable {
     /// A small batch as a control message, which the engine takes, and the votes for such batches (PROTOCOL §4, lone batches).
     case loneBatch = 43
     case shortVote = 44
+    /// A member that catches up reports to its donor, and the donor paces the origins. The engine takes both (PROTOCOL §8).
+    case catchUpPull = 45
+    case catchUpPace = 46
 }
 
 /// Made for each datagram, so the rare large ones lie elsewhere.

@@ -50,6 +50,14 @@ public enum Fact {
     case lacksBatch(slot: UInt64)
     /// A decided batch has arrived, so the requests for batches get answers.
     case decidedBatchArrived
+    /// Whether a stream brings the decided entries, so that the core requests none.
+    case followsStream(Bool)
+    /// Whether this replica is so far behind that the origins should send it no new batches.
+    case skipsNewBatches(Bool)
+    /// Whether the log has had no room for batches for a while.
+    case logIsFull(Bool)
+    /// A member that catches up needs the entries above this slot; `.max`: no member does.
+    case keepsEntries(above: UInt64)
     /// Batches were executed. `isCalm` says that their senders are far from their limit.
     case executedBatches(isCalm: Bool)
 

@@ -11,6 +11,8 @@ public struct StatusReports {
     var writesLargeSnapshot = false
     var copiesFeeds: Bool = false
     var hasSnapshot: Bool = false
+    var skipsNewBatches: Bool = false
+    var isLogFull: Bool = false
     var heldVersion: UInt16 = .max
     /// This replica ends.
     var isLast = false
@@ -120,6 +122,8 @@ extension ReplicaCore {
         status.pointee.writesLargeSnapshot = reports.writesLargeSnapshot
         status.pointee.copiesFeeds = reports.copiesFeeds
         status.pointee.hasSnapshot = reports.hasSnapshot
+        status.pointee.skipsNewBatches = reports.skipsNewBatches
+        status.pointee.isLogFull = reports.isLogFull
         status.pointee.wantsVotes = routes.wantsVotes(now: now)
         routes.noteStatusSent(isForAll: isForAll, showsWrite: durable < appended)
         status.pointee.waitedForData = acceptor.waitedForData

@@ -182,6 +182,10 @@ public struct ReplicaCore: ~Copyable {
         case .executionAwaits(let lane, let generation, let last): noteNeeded(lane, generation, through: last)
         case .lacksBatch(let slot): considerStranded(slot: slot)
         case .decidedBatchArrived: learner.batchWait.stop()
+        case .followsStream(let follows): learner.followsStream = follows
+        case .skipsNewBatches(let skips): reports.skipsNewBatches = skips
+        case .logIsFull(let isFull): reports.isLogFull = isFull
+        case .keepsEntries(let slot): learner.keptAbove = slot
         case .executedBatches(let isCalm): noteReleased(isCalm: isCalm)
         case .releasedSlots(let slot): learner.oldestEntry = max(learner.oldestEntry, slot)
         case .carriedBatch: appended += 1
@@ -336,7 +340,7 @@ public struct ReplicaCore: ~Copyable {
             if reading.lacking.contains(me) { tellClock(to: .one(from), into: &effects) }
         case .batch, .fragment, .probe, .probeReply, .rateAdvice, .pathQuestion, .pathAnswer, .repair, .snapshotRequest,
             .snapshotOffer, .snapshotPull, .digests, .introduction, .greeting, .feedPull, .feedPiece, .receipt,
-            .slowLinks, .loneBatch:
+            .slowLinks, .loneBatch, .catchUpPull, .catchUpPace:
             break
         }
     }

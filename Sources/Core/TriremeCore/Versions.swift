@@ -3,7 +3,7 @@
 /// The level of messages, records and snapshots, the version of the state machine, and the capability to compress. Four bytes; all only rise.
 public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvertible {
     /// The highest level that this program speaks. CONTRIBUTING.md says how to add one.
-    public static let newestLevel: UInt8 = 19
+    public static let newestLevel: UInt8 = 20
     /// From this level on all members answer a replica that has forgotten something (PROTOCOL §9).
     public static let readmissionLevel: UInt8 = 3
     /// From this level on the order says who the members are (PROTOCOL §10).
@@ -58,6 +58,8 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static var loneLevel: UInt8 { 18 }
     /// From this level on a run of commands may name the authenticated user who sent it (PROTOCOL §16).
     public static var userLevel: UInt8 { 19 }
+    /// From this level on a member that is far behind catches up by a stream, and its donor may slow the writes (PROTOCOL §8).
+    public static var streamLevel: UInt8 { 20 }
     /// A status has three bits for the level that its sender knows. Once this level is in force, six more bits tell higher ones.
     public static let shortLevelMaximum: UInt8 = 8
 

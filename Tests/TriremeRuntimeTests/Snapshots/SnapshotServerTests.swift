@@ -76,7 +76,7 @@ import TriremeTransport
         var failure: String? { engine.failure?.description }
     }
 
-    /// Each block that was read makes a pause, so that the disk has its share for the log (`catchUpPercent`, a tenth). Without a quorum the log needs none.
+    /// Each block that was read makes a pause, so that even an idle log has half of the disk. Without a quorum the log needs none.
     @Test(arguments: [true, false]) func theDonorsDiskKeepsItsShare(isQuorumHeard: Bool) throws {
         let donor = try Donor(bytes: 5 << 20)
         donor.isQuorumHeard = isQuorumHeard
@@ -86,8 +86,21 @@ import TriremeTransport
         let begun = donor.readsBegun
         #expect(begun.count == 5 && donor.failure == nil)
         let share = Double(4 * donor.readNanoseconds) / Double(begun[4] - begun[0])
-        #expect(isQuorumHeard ? share < 0.12 && share > 0.05 : share > 0.5, "\(share) of the disk's time")
+        #expect(isQuorumHeard ? share < 0.52 && share > 0.35 : share > 0.7, "\(share) of the disk's time")
     }
+    /// The disk writes a block of a megabyte in a millisecond, and the log takes a share of that rate.
+    @Test(arguments: [(0.0, 0.5), (0.2, 0.3), (0.6, 0.1)]) func aTransferGivesWayToABusyLog(
+        logShare: Double, left: Double
+    ) throws {
+        var disk = DiskShare(try EngineAloneTests().settings(), blockBytes: 1_000_000)
+        var now: UInt64 = 0
+        for _ in 0..<200 {
+            now +=
+                1_000_000 + disk.pause(after: 1_000_000, logEnd: UInt64(Double(now) * logShare), outlived: 0, now: now)
+        }
+        #expect(abs(200e6 / Double(now) - left) < 0.01)
+    }
+
     @Test func onePullMayReachOverSeveralBlocks() throws {
         #expect(try Donor(bytes: 3 << 20).pull(1, count: 3))
     }

@@ -93,6 +93,23 @@ import TriremeRuntime
         #expect(held == 0)
     }
 
+    /// The snapshot takes ten seconds, so 1,000 places allow 75 batches a second.
+    @Test(arguments: [(1_000, 75...85), (1, 0...6)] as [(UInt64, ClosedRange<Int>)]) func theIndexesLastInAnyLog(
+        places: UInt64, batches: ClosedRange<Int>
+    ) {
+        var (pace, sealed) = (WritePace(), 0)
+        pace.tookBlock(nanoseconds: Self.second / 100)
+        for millisecond in 0..<UInt64(1_000) {
+            let now = Self.second + millisecond * 1_000_000
+            pace.turn(
+                now: now, free: 256 << 30, places: places, blocksLeft: 1_000, end: UInt64(sealed) * 4_096, members: 3)
+            guard pace.opensAt <= now + 1 else { continue }
+            pace.took(ownBytes: 4_096)
+            sealed += 1
+        }
+        #expect(batches.contains(sealed))
+    }
+
     @Test func aSlowPaceBeginsWithoutTheBurstOfAFastOne() {
         var pace = WritePace()
         pace.tookBlock(nanoseconds: Self.second)

@@ -23,6 +23,8 @@ struct LaneWatch {
 
     /// The members whose batches reach nobody.
     private(set) var unsent: MemberSet = MemberSet()
+    /// The members that take no batches since their logs are full. That is not the fault of an origin's link.
+    private(set) var full: MemberSet = MemberSet()
     /// Whether the sequencer leaves out a lane that a `Q2` holds. It may order other lanes meanwhile.
     private(set) var isStarved: Bool = false
     private var forOthers: InlineArray<16, Wait> = InlineArray(repeating: Wait())
@@ -49,10 +51,15 @@ struct LaneWatch {
         for member in core.membership.others where core.timeouts.silence(of: member, now: core.now) < stuck / 4 {
             heard.insert(member)
         }
+        next.full = MemberSet()
+        for member in heard where member == core.me ? core.reports.isLogFull : core.status(of: member).pointee.isLogFull
+        {
+            next.full.insert(member)
+        }
         // Phase 1 has its own writes and round trips, which the stuck timeout does not cover.
         let ordering = core.sequencer != nil ? elapsed : isRenewal ? elapsed / 2 : 0
         for lane in core.membership.all {
-            let (unsent, unordered) = Self.waits(of: lane, among: heard, core)
+            let (unsent, unordered) = next.waits(of: lane, among: heard, core)
             if next.forOthers[lane.index].isOver(at: unsent, elapsed: elapsed, timeout: stuck / 2) {
                 next.unsent.insert(lane)
             }
@@ -66,7 +73,7 @@ struct LaneWatch {
     }
 
     /// How far the others have a lane whose owner has more, and how far a lane is decided of which a `Q2` has more.
-    private static func waits(of lane: ReplicaID, among heard: MemberSet, _ core: borrowing ReplicaCore)
+    private func waits(of lane: ReplicaID, among heard: MemberSet, _ core: borrowing ReplicaCore)
         -> (unsent: Position?, unordered: Position?)
     {
         let (decided, own) = (core.learner.committed[lane.index], core.lanes.received(lane))
@@ -77,7 +84,9 @@ struct LaneWatch {
             if decided < held, held.generation == own.generation { holders.insert(member) }
         }
         // Among fewer members the fault may as well be the receiver's.
-        let isUnsent = atOthers < atOwner && core.membership.quorums.isClassic(heard.subtracting(MemberSet(only: lane)))
+        let isUnsent =
+            atOthers < atOwner
+            && core.membership.quorums.isClassic(heard.subtracting(full.union(MemberSet(only: lane))))
         return (isUnsent ? atOthers : nil, core.membership.quorums.isClassic(holders) ? decided : nil)
     }
 }

@@ -25,6 +25,9 @@ public struct Learner: ~Copyable {
     public internal(set) var lackedSlot: UInt64 = 0
     var entryWait = VainWait()
     var batchWait = VainWait()
+    // See ``Fact``.
+    var followsStream: Bool = false
+    var keptAbove: UInt64 = .max
 
     mutating func join(_ entry: @_addressable Entry) {
         committed.join(entry)

@@ -145,6 +145,9 @@ extension ReplicaCore {
         precondition(slot == learner.commitIndex + 1)
         widen(to: entry.width(atLeast: width))
         learner.history.makeRoom(for: slot - min(slot, snapshot.slot))
+        if learner.keptAbove < slot {
+            learner.history.makeRoom(for: min(slot - learner.keptAbove, learner.history.limit))
+        }
         learner.history.store(slot, entry)
         learner.commitIndex = slot
         if slot - learner.oldestEntry >= learner.history.capacity {
@@ -254,7 +257,7 @@ extension ReplicaCore {
 
     /// Asks for what is missing: a holder of decided entries, or the sequencer (PROTOCOL §3.4).
     mutating func ask(into effects: inout Effects) {
-        guard let gap = missing() else {
+        guard let gap = missing(), !learner.followsStream else {
             learner.lacksEntries = false
             learner.fetch.stop()
             return

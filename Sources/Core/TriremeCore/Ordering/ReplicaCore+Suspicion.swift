@@ -71,12 +71,15 @@ extension ReplicaCore {
     }
 
     public func fault(of member: ReplicaID) -> MemberFault {
+        if laneWatch.full.contains(member) { return .fullLog }
         if laneWatch.unsent.contains(member) { return .unsentBatches }
         return setbacks.hasFailedTerm(member, now: now) && sequencer != member ? .failedTerm : .none
     }
     mutating func noteFailedBallot() {
         // The owner may only have picked a vote that nobody can repeat, or have waited for a voter that catches up.
-        let isExplained = !laneWatch.unsent.isEmpty || !membership.quorums.isClassic(voters.intersection(caughtUp))
+        let isExplained =
+            !laneWatch.unsent.isEmpty
+            || !membership.quorums.isClassic(voters.intersection(caughtUp).subtracting(laneWatch.full))
         let ballot = election.currentBallot
         let needsAnyQ2 = ballot.kind == .classic && !election.isRotating && ballot.announced.isEmpty
         setbacks.noteFailure(of: ballot, isOwnersFault: needsAnyQ2 && !isExplained, now: now)

@@ -7,6 +7,7 @@ public enum MemberFault: UInt64, Sendable {
     case failedTerm = 2
     /// Only short datagrams pass. The transport finds this, not the core.
     case narrowPath = 3
+    case fullLog = 4
 }
 
 /// Nothing here bears on safety.

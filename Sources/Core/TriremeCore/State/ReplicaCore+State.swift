@@ -126,6 +126,8 @@ extension Learner {
         w.visit(&lackedSlot)
         w.leaveOut(&entryWait, as: VainWait())
         w.leaveOut(&batchWait, as: VainWait())
+        w.leaveOut(&followsStream, as: false)
+        w.leaveOut(&keptAbove, as: .max)
     }
 }
 
@@ -179,6 +181,8 @@ extension StatusReports {
         w.leaveOut(&writesLargeSnapshot, as: false)
         w.leaveOut(&copiesFeeds, as: false)
         w.leaveOut(&hasSnapshot, as: false)
+        w.leaveOut(&skipsNewBatches, as: false)
+        w.leaveOut(&isLogFull, as: false)
         w.leaveOut(&heldVersion, as: .max)
     }
 }

@@ -79,6 +79,8 @@ extension StatusMessage {
         w.leaveOut(&writesLargeSnapshot, as: false)
         w.leaveOut(&copiesFeeds, as: false)
         w.leaveOut(&hasSnapshot, as: false)
+        w.leaveOut(&skipsNewBatches, as: false)
+        w.leaveOut(&isLogFull, as: false)
         w.leaveOut(&wantsVotes, as: false)
         w.visit(&passedVotes)
         w.visit(&waitedForData)

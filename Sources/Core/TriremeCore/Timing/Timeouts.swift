@@ -17,6 +17,8 @@ public struct Timeouts: ~Copyable {
     private var roundTrips: RoundTrips
     private var lateness: Lateness
     private var slow: SlowMembers
+    /// The acceptors that are far beyond the nearest `Q2`. Waiting for one would cost each command that longer round trip.
+    public private(set) var distantMembers: MemberSet = MemberSet()
     var slowLinks: MemberSet = MemberSet()
     private var disks = InlineArray<16, UInt64>(repeating: 0)
     private var writing = MemberSet()
@@ -145,6 +147,11 @@ public struct Timeouts: ~Copyable {
             trips[member.index] = roundTrips[member.index]
         }
         quorumRoundTrip = present.leastBound(of: trips) { quorums.isClassic($0) }
+        distantMembers = MemberSet()
+        // An echo may wait for a heartbeat, so a smaller difference need not be distance.
+        for member in membership.otherAcceptors where roundTrips[member.index] > 2 * quorumRoundTrip + missedHeartbeat {
+            distantMembers.insert(member)
+        }
         electionRoundTrip = present.leastBound(of: trips) { quorums.isPhase1($0) && quorums.isClassic($0) }
         disk = present.leastBound(of: disks) { quorums.isClassic($0) }
         electionDisk = max(
@@ -182,6 +189,7 @@ public struct Timeouts: ~Copyable {
             lateness.noteWord(of: ReplicaID(member), allowed: 0, isNew: true, now: StateWalk.now)
         }
         slow = SlowMembers(timing)
+        distantMembers = MemberSet()
         (ballots, stalls, updatedAt, startedAt, probedAt) = (0, 0, StateWalk.now, nil, nil)
         (quorumRoundTrip, disk, electionRoundTrip, electionDisk) = (0, 0, 0, 0)
         suspicion = bounded(timing.suspicionNanoseconds)

@@ -132,6 +132,10 @@ public struct StatusMessage: Sendable {
     public var hasSnapshot: Bool = false
     /// The sender waits for the decisions of lone batches too (PROTOCOL §4).
     public var wantsVotes: Bool = false
+    /// The sender is far behind, and needs its link for catching up (PROTOCOL §8).
+    public var skipsNewBatches: Bool = false
+    /// The sender's log has no room for batches. An earlier release ignores this.
+    public var isLogFull: Bool = false
 
     public init() {}
 
@@ -157,16 +161,19 @@ public struct StatusMessage: Sendable {
             w.put(passedVotes.starts)
         }
         // Capabilities, one bit each. A sender that offers none leaves the byte out, unless lanes follow.
-        if knows.compresses || isIdle || writesLargeSnapshot || copiesFeeds || hasSnapshot || wantsVotes,
-            w.level >= Versions.compressionLevel
-        {
-            w.put(
-                UInt8(knows.compresses ? 1 : 0) | (isIdle ? 2 : 0) | (writesLargeSnapshot ? 4 : 0)
-                    | (copiesFeeds ? 8 : 0) | UInt8(hasSnapshot ? 16 : 0) | UInt8(wantsVotes ? 32 : 0))
+        if case let bits = capabilities, bits != 0, w.level >= Versions.compressionLevel {
+            w.put(bits)
         } else if width > members {
             w.put(UInt8(0))
         }
         for lane in members..<max(members, width) { encode(lane: lane, into: &w) }
+    }
+
+    @inline(__always)
+    private var capabilities: UInt8 {
+        func bit(_ isSet: Bool, _ value: UInt8) -> UInt8 { isSet ? value : 0 }
+        return bit(knows.compresses, 1) | bit(isIdle, 2) | bit(writesLargeSnapshot, 4) | bit(copiesFeeds, 8)
+            | bit(hasSnapshot, 16) | bit(wantsVotes, 32) | bit(skipsNewBatches, 64) | bit(isLogFull, 128)
     }
 
     @inline(__always)
@@ -262,6 +269,8 @@ public struct StatusMessage: Sendable {
         s.pointee.copiesFeeds = capabilities & 8 != 0
         s.pointee.hasSnapshot = capabilities & 16 != 0
         s.pointee.wantsVotes = capabilities & 32 != 0
+        s.pointee.skipsNewBatches = capabilities & 64 != 0
+        s.pointee.isLogFull = capabilities & 128 != 0
         var width = members
         while r.hasMore, width < Limits.members, r.has(laneBytes) {
             decode(lane: width, &r, into: s)

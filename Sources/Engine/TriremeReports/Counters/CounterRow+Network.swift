@@ -75,6 +75,8 @@ extension CounterRow {
         ) {
             $0.engine.repairsPutOff
         },
+        CounterRow("streamBytesSent", "Bytes of decided entries and batches streamed to members that were far behind.")
+        { $0.engine.streamBytesSent },
         CounterRow("packetsRepeated", "Packets of batches sent again, since no receipt confirmed them.") {
             $0.network.packetsRepeated
         },

@@ -1,4 +1,5 @@
 // What is wrong with clocks, states, clusterIDs, keys, links and the load, in the words that the log and `trireme status` share.
+import TriremeCore
 import TriremeRuntime
 
 public enum Alarm: Hashable, Sendable {
@@ -11,11 +12,16 @@ public enum Alarm: Hashable, Sendable {
     case wrongKey(member: Int)
     case fault(member: Int)
     case overload
+    case slow(SlowMode)
+    case awaited(member: Int)
+    case faultyLink(member: Int)
 
     /// All that there can be.
     public static func all(members: Int) -> [Alarm] {
-        (0..<members).map(wrongClock) + [.clocksInDoubt, .timeLeads] + (0..<members).map(stateDiffers)
-            + (0..<members).map(otherClusterID) + (0..<members).map(wrongKey) + (0..<members).map(fault) + [.overload]
+        let ofMembers: [(Int) -> Alarm] = [stateDiffers, otherClusterID, wrongKey, fault, awaited, faultyLink]
+        var all = (0..<members).map(wrongClock) + [.clocksInDoubt, .timeLeads]
+        for alarm in ofMembers { all += (0..<members).map(alarm) }
+        return all + [.overload] + SlowMode.allCases.map(slow)
     }
 
     public func isRaised(in report: ReplicaReport) -> Bool {
@@ -29,6 +35,9 @@ public enum Alarm: Hashable, Sendable {
         case .wrongKey(let member): report.members[member].keyTrouble != nil
         case .fault(let member): report.members[member].fault != .none
         case .overload: report.isOverloaded
+        case .slow(let mode): report.slowModes & mode.rawValue != 0
+        case .awaited(let member): report.awaitedMembers.contains(ReplicaID(member))
+        case .faultyLink(let member): report.faultyLinks.contains(ReplicaID(member))
         }
     }
 
@@ -39,6 +48,9 @@ public enum Alarm: Hashable, Sendable {
             return
                 "member: replica \(member) runs with another clusterID, so its datagrams are dropped. All members need the same file: copy that of the members whose data you want to keep to "
                 + "every host. Move the other members' directories aside, and start those once with --join"
+        case .fault(let member) where report.members[member].fault == .fullLog:
+            return
+                "log: \(Self.name(member, report)) takes no commands, since its log is full; check whether its disk is full or stalls, and whether its snapshots fail"
         case .fault(let member) where report.members[member].fault == .narrowPath:
             return
                 "network: the path between \(Self.name(member, report)) and this replica carries short datagrams, but none of 1,280 bytes, so batches may not arrive; check the MTU and the firewall of both"
@@ -49,6 +61,21 @@ public enum Alarm: Hashable, Sendable {
         case .overload:
             return
                 "overload: clients ask for more than the cluster answers in time, so this replica refuses some requests; lower the load, or fix the bottleneck"
+        case .slow(.smallLog):
+            return
+                "log: writes are slowed, so that the log lasts until a snapshot is written; raise log.segments to avoid that"
+        case .slow(.noOffload):
+            return
+                "network: this replica sends packet by packet, which costs CPU time, since the kernel has refused to cut its frames; check the interface's offloads with ethtool -k"
+        case .slow(.smallMTU):
+            return
+                "network: packets are shorter than the interface allows, since a route or a path has a smaller MTU; pathMtuBytes has their size"
+        case .awaited(let member):
+            return
+                "catch-up: writes are slowed, so that the logs last until \(Self.name(member, report)) has caught up; raise log.segments to avoid that next time"
+        case .faultyLink(let member):
+            return
+                "network: the link to replica \(member) loses packets at any pace; check its cable, its switch port and any policer"
         case .wrongKey(let member):
             return report.members[member].keyTrouble.map { KeyAdvice.sentence($0, of: member, report) } ?? ""
         case .wrongClock(let member):
@@ -105,7 +132,8 @@ public enum Alarm: Hashable, Sendable {
         case .wrongClock(let member):
             let isRight = report.members[member].clockOffsetNanoseconds != nil && !report.members[member].isClockWrong
             return isRight ? "clock: the clock of \(Self.name(member, report)) agrees with the others again" : nil
-        case .otherClusterID, .wrongKey, .fault: return nil
+        case .otherClusterID, .wrongKey, .fault, .slow, .faultyLink: return nil
+        case .awaited(let member): return "catch-up: writes no longer wait for \(Self.name(member, report))"
         case .overload: return "overload: over; this replica takes all requests again"
         case .clocksInDoubt: return "clock: the members' clocks give the agreed time again"
         case .timeLeads: return "clock: the members' clocks have caught up with the agreed time"

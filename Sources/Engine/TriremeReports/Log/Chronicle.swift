@@ -214,11 +214,19 @@ public struct Chronicle {
     private mutating func noteAlarms(_ report: ReplicaReport, _ now: UInt64) {
         for index in alarms.indices {
             let alarm = alarms[index].alarm
+            // The log has lines of its own for these, with their figures, and these modes may come and go every few seconds.
+            if alarm == .slow(.smallLog) || alarm == .slow(.smallMTU)
+                || alarm == .slow(.noOffload) && alarms[index].isOpen
+            {
+                continue
+            }
             // A reading that was held up makes a clock look wrong for a moment. A digest does not.
             let (kind, wait): (Kind, UInt64) =
                 switch alarm {
                 case .stateDiffers: (.state, 0)
                 case .overload: (.overload, 0)
+                case .awaited: (.catchUp, Self.pauseNanoseconds)
+                case .slow, .faultyLink: (.slow, Self.pauseNanoseconds)
                 case .fault, .otherClusterID: (.link, Self.pauseNanoseconds)
                 // Longer than the greetings of two distant members take.
                 case .wrongKey: (.keys, 3 * Self.pauseNanoseconds)
@@ -261,7 +269,11 @@ public struct Chronicle {
     // MARK: Catching up
 
     private mutating func noteCatchUp(_ report: ReplicaReport, _ now: UInt64) {
-        let isLate = report.readiness == .behind || report.readiness == .needsSnapshot
+        // Another reason not to be ready may hide that the replica is still behind.
+        let isLate =
+            report.readiness == .behind || report.readiness == .needsSnapshot
+            || catchingUp.isTold && report.readiness != .ready && report.readiness != .readmitting
+                && report.members[report.me].slotsBehind > 0
         switch catchingUp.note(isLate, now: now, after: Self.pauseNanoseconds) {
         case .begun:
             progressToldAt = now

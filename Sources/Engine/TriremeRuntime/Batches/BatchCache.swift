@@ -26,6 +26,7 @@ package struct BatchCache: ~Copyable {
     /// Per lane, received batches that wait for execution in a buffer.
     private(set) var waiting = InlineArray<16, Int>(repeating: 0)
     private var retained: Retained
+    var backlog: MemoryBacklog
 
     package init(_ settings: EngineSettings, store: consuming BatchStore, pool: BufferPool) {
         self.store = store
@@ -33,6 +34,7 @@ package struct BatchCache: ~Copyable {
         early = EarlyBatches()
         batchBytes = settings.batchBytes
         laneShare = settings.laneShare
+        backlog = MemoryBacklog(capacity: settings.backlogBytes)
         retained = Retained(own: settings.retainedOwn, received: settings.retainedReceived)
     }
 
@@ -125,16 +127,18 @@ package struct BatchCache: ~Copyable {
             }
         }
     }
-    private func letGo<Wire: Network & ~Copyable>(
+    private mutating func letGo<Wire: Network & ~Copyable>(
         _ item: Retained.Item, isDurable: Bool, core: inout ReplicaCore, network: inout Wire
     ) {
+        var lostSlot = item.slot
         if let cell = store.cell(item.batch.lane, item.batch.generation, item.batch.sequence),
             cell.pointee.buffer == item.buffer
         {
             cell.pointee.buffer = nil
+            if !isDurable { lostSlot = backlog.keep(cell, payload: pool.payload(item.buffer), slot: item.slot) }
         }
         // Without a disk that was the only copy here: whoever lacks it learns that this replica no longer has it.
-        if !isDurable { core.note(.releasedSlots(below: item.slot + 1)) }
+        if !isDurable { core.note(.releasedSlots(below: lostSlot + 1)) }
         drop(item.buffer, .repair, network: &network)
     }
 

@@ -340,6 +340,10 @@ package struct BatchRepair {
                     batches.isStillWhole(stored.batch, in: buffer, tally: &tally)
                 else { return }
                 send(stored.batch, buffer: buffer, to: member, pool: batches.pool, network: &network, tally: &tally)
+            } else if let payload = batches.backlog.payload(of: stored) {
+                guard isPaced || mayGive(stored.batch, &tally), let buffer = batches.pool.take(.reserve) else { return }
+                batches.pool.payload(buffer).copyMemory(from: payload, byteCount: Int(stored.batch.payloadBytes))
+                send(stored.batch, buffer: buffer, to: member, pool: batches.pool, network: &network, tally: &tally)
             } else if !stored.isDamaged {
                 guard batches.isReadable(stored, log: log), batches.pool.freeCount(.reserve) > 0,
                     isPaced || mayGive(stored.batch, &tally)

@@ -11,6 +11,8 @@ public struct StoredBatch {
     public var buffer: UInt32?
     /// Its record is damaged: nothing can be read there.
     public var isDamaged = false
+    /// Without a disk: ``offset`` is its place in the ``MemoryBacklog``.
+    var isInBacklog: Bool = false
     /// When an own batch was sealed, in nanoseconds.
     public var sealedAt: UInt64
 
@@ -52,6 +54,8 @@ package struct BatchStore: ~Copyable {
         var forgottenSlot: UInt64 = 0
         /// Of the largest batch that was seen.
         var frameBytes = 0
+        /// A member that catches up needs the batches above this cut.
+        var kept: Cut?
     }
     private let leastCapacity: UInt64
     var capacity: UInt64 { table.pointee.capacity }
@@ -83,6 +87,9 @@ package struct BatchStore: ~Copyable {
     }
     /// Lets the rings grow to so many times their first size.
     func allow(growth: Int) { table.pointee.capacity = max(leastCapacity * UInt64(growth), table.pointee.mostCells) }
+    /// The rings grow up to their ``capacity`` before they forget a batch above this cut, even if the snapshot covers it.
+    func keep(above cut: Cut?) { table.pointee.kept = cut }
+
     var forgotten: UInt64 { table.pointee.forgottenSlot }
     /// Bytes of the largest record of a batch that was seen, in whole pages. Other members' batches may be larger than this replica's own.
     var largestFrameBytes: Int { table.pointee.frameBytes }
@@ -123,7 +130,9 @@ package struct BatchStore: ~Copyable {
         // A ring has no gaps. After a start there may be one before what was carried forward: what lies below it is covered.
         if batch.sequence != track.pointee.last + 1 { track.pointee.first = batch.sequence }
         if batch.sequence - track.pointee.first > track.pointee.mask {
-            makeRoom(in: track, covered: lanes.covered(batch.lane))
+            let covered = lanes.covered(batch.lane)
+            let kept = track.pointee.mask + 1 < capacity ? table.pointee.kept?[batch.lane.index] : nil
+            makeRoom(in: track, covered: min(covered, kept ?? covered))
         }
         track.pointee.cells![Int(batch.sequence & track.pointee.mask)] = stored
         track.pointee.last = batch.sequence

@@ -8,10 +8,12 @@ struct SlowLinkWatch {
 
     /// A member stays in this set after its origin has ended, since it still lacks that origin's batches. This replica may be in it.
     private(set) var behind: MemberSet = MemberSet()
+    /// The members whose links lose packets at any pace.
+    private(set) var faulty: MemberSet = MemberSet()
     private var target: (slot: UInt64, dueAt: UInt64) = (.max, 0)
 
     mutating func review(_ packets: PacketTransport, core: inout ReplicaCore, now: UInt64) {
-        let before = behind
+        let before = behind.union(faulty)
         if !behind.isEmpty, now >= target.dueAt {
             var (caughtUp, roundTrip, decided) = (MemberSet(), UInt64(0), core.learner.commitIndex)
             for member in behind {
@@ -27,6 +29,34 @@ struct SlowLinkWatch {
             target = (decided, now + Self.lagNanoseconds + 2 * roundTrip)
         }
         behind = behind.union(packets.slowMembers).intersection(core.membership.all)
-        if behind != before { core.note(.slowLinks(behind.intersection(core.membership.others))) }
+        faulty = packets.faultyMembers
+        if case let slow = behind.union(faulty), slow != before {
+            core.note(.slowLinks(slow.intersection(core.membership.others)))
+        }
+    }
+
+    /// Tells the transport which members the group flow may overrun, and which get nothing of it.
+    ///
+    /// - Parameter skipsNewBatches: of this replica.
+    static func spareMembers(of packets: PacketTransport, skipsNewBatches: Bool, core: borrowing ReplicaCore) {
+        guard core.versions.level >= Versions.streamLevel else { return }
+        var (distant, skipping) = (
+            core.timeouts.distantMembers, skipsNewBatches ? MemberSet(only: core.configuration.me) : MemberSet()
+        )
+        let decided = core.learner.commitIndex
+        for member in core.membership.others
+        where core.timeouts.silence(of: member, now: core.now) < core.timeouts.stuck {
+            let status = core.status(of: member)
+            if status.pointee.skipsNewBatches { skipping.insert(member) }
+            if decided - min(decided, status.pointee.executedSlot) > Limits.votingWindowSlots / 4 {
+                distant.insert(member)
+            }
+        }
+        // The order needs the sequencer and the announced members, however distant. Fast and rotating rounds may need every member.
+        let ballot = core.election.currentBallot
+        let needed =
+            ballot.kind == .fast
+            ? core.membership.all : core.proposers.union(ballot.announced).union(MemberSet(only: ballot.owner))
+        packets.follow(distant: distant.subtracting(needed), skipping: skipping)
     }
 }

@@ -106,7 +106,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     public var maySeal: Bool { maySealButForPace && snapshots.pace.writes.isOpen }
-    private var maySealButForPace: Bool { !schemas.holdsCommands && hasRoomToSeal }
+    private var maySealButForPace: Bool { !schemas.holdsCommands && now >= brake.opensAt && hasRoomToSeal }
     private var hasRoomToSeal: Bool {
         core.recalling.isProven && !settings.core.isWitness && !network.isBackedUp
             && own.isWindowOpen(recordsWaiting: log.recordsWaiting, core: core, store: batches.store, now: now)
@@ -151,6 +151,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         own.noteAppended(
             originalBytes: submission.originalBytes ?? submission.payloadBytes, recordsWaiting: log.recordsWaiting)
         snapshots.pace.writes.took(ownBytes: roundedToPages(Limits.headerBytes + submission.payloadBytes))
+        brake.noteSealed(now: now)
         _ = pool.drop(submission.buffer, .filling)
     }
 
@@ -279,7 +280,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         giveBack(buffer)
     }
 
-    private func admission(_ lane: ReplicaID, _ generation: Generation, _ sequence: UInt64) -> Admission {
+    func admission(_ lane: ReplicaID, _ generation: Generation, _ sequence: UInt64) -> Admission {
         batches.admission(
             lane, generation, sequence, cursor: execution.cursor, wantsBuffers: network.wantsBuffers, core: core,
             log: log)

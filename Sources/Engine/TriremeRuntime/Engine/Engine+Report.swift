@@ -17,6 +17,8 @@ struct Reporting {
     /// The highest slot that was known to be decided when everything up to the one before had been executed, and when that was.
     var target: UInt64 = 0
     var targetMetAt: UInt64 = 0
+    /// Whether that took too long. A snapshot meets an old target, and may still leave this replica far behind.
+    var wasTargetLate: Bool = false
     var sequencerKnownAt: UInt64 = 0
     /// Suspicions that a report with a sequencer has followed. They explain no later change.
     var toldSuspicions: UInt64 = 0
@@ -111,10 +113,15 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         report.areClocksInDoubt = core.clock.isInDoubt
         report.timeOffsetMicroseconds = core.clock.time.map { Int64(clamping: $0) - Int64(core.now / 1_000) }
         report.isOverloaded = reporting.overload.isOverloaded(refused: gateway.refusedByOverload, now: now)
+        report.slowModes =
+            snapshots.pace.isPacking(now: now) || snapshots.pace.writes.isBinding(now: now)
+            ? SlowMode.smallLog.rawValue : 0
+        (report.awaitedMembers, report.faultyLinks) = (brake.awaited, slowLinks.faulty)
         report.knowsMajority = isOutvoted
         report.isRefusing = states.isRefusing
         report.resyncs = states.resync.counts
         if executedSlot >= reporting.target {
+            reporting.wasTargetLate = executedSlot < decided && now - min(now, reporting.targetMetAt) > lagNanoseconds
             reporting.target = decided
             reporting.targetMetAt = now
         }
@@ -207,7 +214,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if core.isStranded || (transfer.fetcher.isActive && transfer.fetcher.copyAbove == nil) { return .needsSnapshot }
         if !core.membership.isLatest { return .behind }
         if !knowsSequencer { return .noSequencer }
-        if now - min(now, reporting.targetMetAt) > lagNanoseconds { return .behind }
+        if reporting.wasTargetLate || now - min(now, reporting.targetMetAt) > lagNanoseconds { return .behind }
         return expectsReadmission ? .readmitting : .ready
     }
 

@@ -22,6 +22,8 @@ struct Rounds {
     var turnDueAt = UInt64.max
     /// When the log is vouched for, if it stays idle.
     var vouchDueAt: UInt64?
+    /// When a round last found room for a batch in the log.
+    var logHadRoomAt: UInt64 = 0
 
     /// Whether a round may wait for the next heartbeat's turn.
     func mayWait(now: UInt64) -> Bool {
@@ -40,14 +42,22 @@ struct Rounds {
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Before anything is sealed.
     mutating func beginRound() {
-        if rounds.isByClock { noteDisks() }
+        if rounds.isByClock {
+            noteDisks()
+            if log.canAppend(batches.largestBatchBytes) || rounds.logHadRoomAt == 0 { rounds.logHadRoomAt = now }
+            // The others have to know before they blame an origin's link (``LaneWatch``).
+            core.note(.logIsFull(now - rounds.logHadRoomAt > settings.core.timing.stuckNanoseconds / 4))
+        }
         if log.isAlone, !core.membership.isAlone || core.learner.committed.epoch > core.epochs.current.epoch {
             log.noteOthers(acceptsLoss: settings.core.skipsLost && !core.recalling.mayHaveLostVows)
         }
         core.note(.logIsAlone(log.isAlone))
         considerLoss()
         considerStandstill()
-        if let packets = network.packets { slowLinks.review(packets, core: &core, now: now) }
+        if let packets = network.packets {
+            slowLinks.review(packets, core: &core, now: now)
+            SlowLinkWatch.spareMembers(of: packets, skipsNewBatches: transfer.receiver.skipsNewBatches, core: core)
+        }
         ring.review(isByClock: rounds.isByClock, now: now, counters: tally.counters, network: network, core: &core)
     }
 
@@ -55,6 +65,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func endRound() {
         considerSnapshot()
         catchUp()
+        if core.versions.level >= Versions.streamLevel {
+            followStream()
+            serveStreams()
+        }
+        if !brake.pressed.isEmpty { brake.expire(now: now) }
         serveSnapshot()
         feeds.turn(now: now, comparison: states.comparison, core: &core, network: &network)
         discardSnapshots()

@@ -94,7 +94,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         executeInStage()
         // No reply waits for the housekeeping.
         if rounds.isNow { endClientsTurn() }
-        if transfer.fetcher.takesShortcut { repair.restartAll() }
+        if transfer.fetcher.takesShortcut || transfer.receiver.replacesRequests { repair.restartAll() }
         repair.askForMissing(
             now: now, cursor: execution.cursor, ring: ring, batches: batches, log: log, core: &core, network: &network,
             tally: &tally)
@@ -279,6 +279,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         // Votes wait in the core while the log is busy.
         if log.recordsQueued > 0, log.isBusy { due = min(due, log.opensAt) }
         if paceHolds { due = min(due, snapshots.pace.writes.opensAt) }
+        if brake.opensAt > now { due = min(due, brake.opensAt) }
         due = min(due, repair.dueAt(), min(tail.dueAt, lone.dueAt))
         return min(due, agents.dueAt, application.nextTurnAt)
     }

@@ -50,6 +50,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     var retention: LogRetention
     var transfer: SnapshotTransfer
     var bypass: ReplayBypass
+    var brake: WriteBrake = WriteBrake()
 
     /// Opens an engine: reads its log, and restores the state machine from the snapshot. Nothing is sent before ``start()``.
     ///
@@ -234,6 +235,11 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
             case .snapshotRequest, .snapshotOffer, .snapshotPull:
                 rounds.isWanted = true
                 takeSnapshotMessage(kind, from: from, body)
+            case .catchUpPull:
+                guard let pull = CatchUpPull.decode(body, founders: settings.core.members) else { return }
+                rounds.isWanted = true
+                transfer.donor.take(pull, from: from, founders: settings.core.members, now: now)
+            case .catchUpPace: if let pace = CatchUpPace.decode(body) { brake.take(pace, now: now) }
             case .feedPull, .feedPiece:
                 rounds.isWanted = true
                 feeds.keeper?.take(kind, body, from: from, now: now)
@@ -252,7 +258,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
                 giveBack(buffer)
             } else if batch.lane.index == Limits.snapshotLane {
                 rounds.isWanted = true
-                receive(SnapshotPiece(batch), bytes: Int(batch.payloadBytes), frame: frame)
+                receivePiece(batch, from: from, frame: frame)
                 giveBack(buffer)
             } else {
                 if network.packets != nil { repair.noteSupplier(from, of: batch, core: core) }
@@ -264,6 +270,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
             case .snapshotBlock(let block):
                 rounds.isWanted = true
                 transfer.server.sent(block: block)
+            case .streamChunk(let member, let place): transfer.donor.noteSent(place: place, to: member)
             }
         }
     }
@@ -273,6 +280,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         case .written(let buffer): return drop(buffer, .write)
         case .durable(let index): return step(.durable(index))
         case .read(.batch(let buffer), let result): readEnded(buffer, result)
+        case .read(.stream(let member), let result): transfer.donor.endRead(for: member, isWhole: result == .whole)
         case .read(_, let result): scrubReadEnded(result)
         case .snapshotDurable(let slot): snapshotBecameDurable(slot)
         case .snapshotRead(let reader, let ok): snapshotRead(for: reader, ok: ok)

@@ -116,8 +116,13 @@ public struct EngineSettings: Sendable {
     /// They also cover ``pathBatches``, since the newest batches are the ones that are held.
     private var heldBuffers: Int { holdsSentBatches ? PacketTransport.heldBatches + PacketTransport.catchUpBatches : 0 }
 
+    /// A log with less room than this gives up what it keeps only for other members.
+    var shortLogBytes: UInt64 { snapshotBytes / 8 }
+
     package var retainedOwn: Int { retainedBatches / bufferedLanes }
     var retainedReceived: Int { retainedBatches - retainedOwn }
+    /// See ``MemoryBacklog``.
+    var backlogBytes: Int { retainedBatches * batchBytes / 2 }
     /// Own buffers: a window, what is being filled, what the log or the network still holds of the last window, those retained, one
     /// for each client.
     public var ownBuffers: Int {
@@ -161,6 +166,7 @@ public struct EngineCounters: Sendable {
     public var batchesPassedOn: UInt64 = 0
     public var repairedBytes: UInt64 = 0
     public var repairsPutOff: UInt64 = 0
+    public var streamBytesSent: UInt64 = 0
     public var decisionProbes: UInt64 = 0
     public var loneBatches: UInt64 = 0
     public var loneBatchesRepeated: UInt64 = 0

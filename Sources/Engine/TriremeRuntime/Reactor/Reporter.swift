@@ -26,6 +26,8 @@ struct Reporter {
         engine.outbox.followMembers(core: engine.core, network: &engine.network)
         swap(&report.members, &spareMembers)
         engine.report(unicastMembers: engine.network.unicastMembers, into: &report)
+        if engine.network.isOffloadRefused { report.slowModes |= SlowMode.noOffload.rawValue }
+        if engine.network.isMTUReduced { report.slowModes |= SlowMode.smallMTU.rawValue }
         var connected = MemberSet()
         for member in engine.core.membership.all
         where report.members[member.index].isHeard && !report.members[member.index].isDeaf { connected.insert(member) }

@@ -7,7 +7,7 @@ extension ReplicaReport {
         "readiness", "sequencer", "progressBytes", "progressTotalBytes", "way", "electionObstacle",
         "suspicionTimeoutNanoseconds", "electionTimeoutNanoseconds", "timeLeadNanoseconds", "areClocksInDoubt",
         "hasDiverged", "schemaEdition", "schemaAwaitedMembers", "clientsWithoutSchema", "oldestNeededVersion",
-        "holdsUpgrades", "ordering", "isOverloaded",
+        "holdsUpgrades", "ordering", "isOverloaded", "slowModes", "awaitedMembers", "faultyLinks",
     ]
     private static func names(ofMember member: Int) -> [String] {
         [
@@ -52,6 +52,12 @@ extension ReplicaReport {
             "isOverloaded",
             "1 while this replica refuses requests that would wait too long, and for 3 s after the last one."
         ),
+        (
+            "slowModes",
+            "One bit for each fallback that holds: 1 writes wait for a snapshot, 2 the kernel cuts no frames, 4 the MTU is lowered."
+        ),
+        ("awaitedMembers", "One bit for each member for whose catch-up this replica slows its writes."),
+        ("faultyLinks", "One bit for each member whose link loses this replica's packets at any pace."),
         (
             "member0SilentNanoseconds",
             "How long the member has not been heard; 0 for this replica. Each member has its own set of member counters."
@@ -118,7 +124,7 @@ extension ReplicaReport {
         ("member0IsLinkSlow", "1 while the member is behind because its link is too slow."),
         (
             "member0Fault",
-            "1 while the member's batches reach nobody; 2 after it has failed as the sequencer; 3 while its link carries only short datagrams."
+            "1 while the member's batches reach nobody; 2 after it has failed as the sequencer; 3 while its link carries only short datagrams; 4 while its log is full."
         ),
         ("member0IsOutvoted", "1 while a majority has outvoted the member's state."),
         ("member0HasOtherEvents", "1 while the member's events differ from this replica's, and its state does not."),
@@ -152,6 +158,9 @@ extension ReplicaReport {
         body(schema.holdsUpgrades ? 1 : 0)
         body(ordering.rawValue)
         body(isOverloaded ? 1 : 0)
+        body(slowModes)
+        body(UInt64(awaitedMembers.bits))
+        body(UInt64(faultyLinks.bits))
         for member in members {
             body(member.silentNanoseconds)
             body(member.slotsBehind)
@@ -216,6 +225,9 @@ extension ReplicaReport {
         timeLeadNanoseconds = values["timeLeadNanoseconds"] ?? 0
         areClocksInDoubt = values["areClocksInDoubt"] == 1
         isOverloaded = values["isOverloaded"] == 1
+        slowModes = values["slowModes"] ?? 0
+        awaitedMembers = MemberSet(bits: UInt16(truncatingIfNeeded: values["awaitedMembers"] ?? 0))
+        faultyLinks = MemberSet(bits: UInt16(truncatingIfNeeded: values["faultyLinks"] ?? 0))
         schema.edition = values["schemaEdition"] ?? 0
         schema.awaitedMembers = values["schemaAwaitedMembers"] ?? 0
         schema.uncheckedClients = values["clientsWithoutSchema"] ?? 0

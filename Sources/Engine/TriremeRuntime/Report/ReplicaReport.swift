@@ -102,6 +102,7 @@ public struct ReplicaReport: Sendable, Equatable {
         /// Why the cluster cannot rely on it, although it runs and may vote. The words follow "member 2".
         package var defect: String? {
             if isOutvoted { return "has a state that differs from the majority's: run trireme member resync there" }
+            if fault == .fullLog { return "has a full log: check its disk and its snapshots" }
             if fault == .narrowPath {
                 return "exchanges only short datagrams with this replica: check the MTU and the firewall of both"
             }
@@ -132,6 +133,12 @@ public struct ReplicaReport: Sendable, Equatable {
     public var readiness = Readiness.recalling
     /// It has lately refused requests that would have waited too long. It stays ready, since it serves all that it can.
     public var isOverloaded: Bool = false
+    /// The raw values of each ``SlowMode`` that holds.
+    public var slowModes: UInt64 = 0
+    /// The members for whose catch-up this replica slows its writes.
+    public var awaitedMembers: MemberSet = MemberSet()
+    /// The members whose links lose this replica's packets at any pace.
+    public var faultyLinks: MemberSet = MemberSet()
     /// Who orders, if that is known.
     public var sequencer: Int?
     public var round: UInt32 = 0

@@ -1,5 +1,6 @@
-// Connects the engine to the fetcher, which takes another replica's snapshot, and to the server, which gives this replica's own
+// Connects the engine to the parts that catch up by another replica's snapshot and stream, and to those that give this replica's own
 // (PROTOCOL §8).
+import CTrireme
 import TriremeCore
 import TriremeStorage
 import TriremeTransport
@@ -8,19 +9,6 @@ extension EngineSettings {
     /// Bytes of a snapshot that one datagram's batch carries.
     var pieceBytes: Int { batchBytes - Limits.headerBytes }
 
-    /// What a working disk needs for a block at most.
-    private static var blockNanosecondsMaximum: UInt64 { 100_000_000 }
-    /// How long the disk is left to the log after it was busy for so long with a block that another replica gets, or that came from
-    /// another: so it has the share of its time that the link has for them. A stall is no work.
-    ///
-    /// - Parameter outlived: snapshots that were replaced before all of them was there. Each halves the pause, or a large state would
-    ///   never get through a slow disk.
-    func catchUpPause(after nanoseconds: UInt64, outlived: Int, now: UInt64) -> UInt64 {
-        let percent = UInt64(catchUpPercent)
-        let whole = 100 * (diskSharers?.divisor(ofPercent: percent, now: now) ?? 1)
-        let pause = min(nanoseconds, Self.blockNanosecondsMaximum) * (whole - percent) / percent
-        return pause >> UInt64(min(outlived, 32))
-    }
 }
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
@@ -48,6 +36,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             transfer.fetcher.donors = states.resync.donors ?? bypass.donors
             if core.isStranded { bypass.noteStranded(core: core, now: now) }
             transfer.fetcher.leastSlot = bypass.leastSlot
+            transfer.fetcher.isPressed = brake.pressed.contains(settings.core.me)
             return transfer.fetcher.turn(now: now, mayBegin: mayBegin, core: &core, log: &log, network: &network)
         }
         do throws(EngineFailure) {
@@ -64,7 +53,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 whole.remove(member)
             }
         }
-        let isUrgent = !core.membership.quorums.isClassic(whole)
+        let isUrgent = !core.membership.quorums.isClassic(whole) || !brake.pressed.isEmpty
         transfer.server.turn(
             now: now, members: .first(core.membership.width), isUrgent: isUrgent, log: &log, network: &network,
             counters: &tally.counters)
@@ -81,6 +70,85 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         min(
             transfer.nextDue(now: now, log: log),
             snapshots.nextDue(now: now, core: core, store: batches.store, log: log))
+    }
+
+    // MARK: Streams
+
+    mutating func followStream() {
+        guard rounds.isByClock || transfer.receiver.isActive || transfer.fetcher.isActive, failure == nil else {
+            return
+        }
+        let cursor = execution.cursor
+        let lacks =
+            cursor.isActive
+            ? batches.store.cell(cursor.lane, cursor.generation, cursor.next) == nil
+            : core.executor.slot == core.learner.commitIndex
+        let hasWork = transfer.fetcher.holdsExecution || replayStream() || !lacks || executionWaits
+        transfer.receiver.turn(
+            need: hasWork ? .nothing : .order, fetcher: transfer.fetcher, now: now, core: &core, network: &network)
+    }
+
+    /// Hands the stream's records to the core and the log, as far as they have room. Returns whether the stream has what execution needs.
+    private mutating func replayStream() -> Bool {
+        // As many slots as the next turn executes and notes.
+        for taken in 0..<128 {
+            switch transfer.receiver.inbox.first() {
+            case .entry(let slot, let body):
+                if slot == core.learner.commitIndex + 1, let donor = transfer.receiver.donor {
+                    step(.message(.entries, from: donor, body: body))
+                }
+                guard slot <= core.learner.commitIndex else { return slot == core.executor.slot + 1 }
+            case .batch(let batch):
+                guard batch.lane.index < core.membership.width else { return false }
+                guard replay(batch) else {
+                    return execution.cursor.awaits(batch.lane, batch.generation, batch.sequence)
+                        && batch.sequence == execution.cursor.next
+                }
+            case .malformed, nil: return taken > 0
+            }
+            transfer.receiver.removeFirst()
+            rounds.isWanted = true
+        }
+        return true
+    }
+
+    /// Returns false while the stream's next batch has to wait for room. A batch that is of no use is skipped, and later requested by name.
+    private mutating func replay(_ batch: BatchDescriptor) -> Bool {
+        let verdict = core.lanes.arriving(
+            batch.lane, batch.generation, batch.sequence, committed: core.learner.committed[batch.lane.index])
+        guard verdict == .next else { return verdict == .duplicate }
+        // The log keeps each buffer until its write ends, and the next chunks need buffers too.
+        guard admission(batch.lane, batch.generation, batch.sequence) == .buffered,
+            log.recordsQueued < settings.receiveBuffers / 2
+        else { return false }
+        if network.wantsBuffers {
+            guard execution.cursor.awaits(batch.lane, batch.generation, batch.sequence) else { return false }
+            batches.relieve(isDurable: log.device.isDurable, core: &core, network: &network)
+        }
+        guard !network.wantsBuffers || log.isIdle, let buffer = network.takeBuffer() else { return false }
+        transfer.receiver.inbox.copyPayload(to: pool.payload(buffer))
+        if trm_crc32c(0, pool.payload(buffer), Int(batch.payloadBytes)) == batch.payloadChecksum {
+            receive(batch, buffer: buffer, frame: pool.frame(buffer))
+        } else {
+            giveBack(buffer)
+        }
+        return true
+    }
+
+    mutating func serveStreams() {
+        if rounds.isByClock, !log.device.isDurable {
+            var least = UInt64.max
+            for member in core.membership.others where isHeard(member, within: hearingNanoseconds) {
+                least = min(least, core.status(of: member).pointee.executedSlot)
+            }
+            batches.backlog.lackedAbove = min(least, transfer.donor.heldSlot)
+        }
+        guard transfer.donor.isActive, failure == nil else { return }
+        transfer.donor.turn(
+            now: now, keptFrom: retention.keptFrom, snapshots: &snapshots, brake: &brake, core: &core,
+            batches: &batches,
+            log: &log, network: &network, tally: &tally)
+
     }
 
     // MARK: What arrives
@@ -123,9 +191,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             snapshots.wantForOthers()
         }
     }
-    mutating func receive(_ piece: SnapshotPiece, bytes: Int, frame: UnsafeRawPointer) {
-        let payload = UnsafeRawBufferPointer(start: frame + Limits.headerBytes, count: bytes)
-        if transfer.fetcher.receive(piece, payload, now: now, core: &core, log: &log) {
+    /// A frame of the lane that no member has: a chunk of a stream, or a piece of a snapshot.
+    mutating func receivePiece(_ piece: BatchDescriptor, from: ReplicaID, frame: UnsafeRawPointer) {
+        let payload = UnsafeRawBufferPointer(start: frame + Limits.headerBytes, count: Int(piece.payloadBytes))
+        if let chunk = StreamChunk(piece) {
+            transfer.receiver.take(chunk, payload, from: from)
+        } else if transfer.fetcher.receive(SnapshotPiece(piece), payload, now: now, core: &core, log: &log) {
             tally.counters.snapshotPiecesReceived += 1
         }
     }
@@ -149,7 +220,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             if let damaged { foundDamaged(damaged) }
         case .scrubber:
             found(scrubber.snapshotRead(ok: ok, now: now, log: log, counters: &tally.counters))
-        case .batch: preconditionFailure("a batch is stored in the log, not in a snapshot")
+        case .batch, .stream: preconditionFailure("a batch is stored in the log, not in a snapshot")
         }
     }
     /// The replica has ended: memory whose reads are over may be freed.
@@ -158,6 +229,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         while let event = log.next() {
             switch event {
             case .read(.scrubber, _), .snapshotRead(.scrubber, _): scrubber.forgetRead()
+            case .read(.stream(let member), _): transfer.donor.endRead(for: member, isWhole: false)
             case .snapshotRead(.fetcher, _): transfer.fetcher.forgetRead()
             case .snapshotRead(.server(let place), _): transfer.server.forgetRead(place: place)
             default: continue

@@ -22,18 +22,19 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     var mayBeginSnapshot: Bool { snapshots.inFlight == nil && !log.isWritingSnapshot && !transfer.fetcher.isReading }
     /// Soon nothing could be appended any more: what is only kept for others must go.
     var logRunsShort: Bool {
-        log.freeBytes < settings.snapshotBytes / 8 || !log.canAppend(batches.largestBatchBytes)
+        log.freeBytes < settings.shortLogBytes || !log.canAppend(batches.largestBatchBytes)
     }
     var snapshotDemand: SnapshotTrigger.Demand {
         SnapshotTrigger.Demand(
             logRunsShort: logRunsShort, coversDamage: damage.wantsSnapshot,
-            isServingFormer: transfer.server.isServingFormer(now: now, log: log))
+            isServingFormer: transfer.server.isServingFormer(now: now, log: log)
+                || transfer.donor.heldSlot < core.snapshot.slot, isLoadSlowed: !brake.awaited.isEmpty)
     }
 
     mutating func considerSnapshot() {
         retention.carryForward(batches: &batches, core: &core, log: &log, tally: &tally)
         writeSnapshot()
-        if log.device.isDurable { snapshots.followSize(core: &core, store: batches.store, log: log) }
+        snapshots.followSize(core: &core, store: batches.store, log: log)
         guard mayBeginSnapshot, !transfer.fetcher.isActive else { return }
         if !snapshots.isWanted, rounds.isByClock || logRunsShort {
             let demand = snapshotDemand
@@ -70,6 +71,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         snapshots.keepPace(now: now, store: batches.store, log: log, core: &core, tally: &tally)
         guard snapshots.inFlight != nil, snapshots.pace.writes.isBinding(now: now) || logRunsShort else { return }
         // What is kept for those who were away may be needed by nobody.
+        guard transfer.donor.heldSlot >= core.snapshot.slot || logRunsShort else { return }
         for member in core.membership.otherAcceptors {
             guard core.status(of: member).pointee.executedSlot >= core.snapshot.slot else { return }
         }

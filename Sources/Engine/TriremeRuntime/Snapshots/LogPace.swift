@@ -3,10 +3,10 @@ import TriremeCore
 import TriremeStorage
 
 struct LogPace {
-    /// How long a partial batch waits where the log is small, and for how long that goes on after the load has fallen.
+    /// How long a partial batch waits where the log is small, and for how long that goes on after the snapshot.
     /// Both trade latency for room in the log, and wait for no answer.
     private static var packedNanoseconds: UInt64 { 10_000_000 }
-    private static var packingNanoseconds: UInt64 { 60_000_000_000 }
+    private static var packingNanoseconds: UInt64 { 3_000_000_000 }
 
     var writes = WritePace()
     private let me: Int
@@ -28,11 +28,13 @@ struct LogPace {
 
     /// Each turn while a snapshot of about so many blocks is written.
     mutating func turn<Device: StorageDevice & ~Copyable>(
-        blocks: UInt64, now: UInt64, store: borrowing BatchStore, log: borrowing Log<Device>, core: inout ReplicaCore,
+        blocks: UInt64, room: SnapshotRoom, now: UInt64, store: borrowing BatchStore, log: borrowing Log<Device>,
+        core: inout ReplicaCore,
         tally: inout Tally
     ) {
         writes.turn(
-            now: now, free: log.freeBytes, blocksLeft: blocks - min(blocks, log.snapshotBlocks.durable),
+            now: now, free: room.bytes, places: min(room.batches, room.slots),
+            blocksLeft: blocks - min(blocks, log.snapshotBlocks.durable),
             end: log.endOffset, members: core.membership.all.count)
         if core.reports.limitsRelease { release(store: store, core: &core) }
         guard writes.isBinding(now: now) else { return }

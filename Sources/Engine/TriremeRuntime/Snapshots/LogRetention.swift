@@ -34,6 +34,8 @@ struct LogRetention: ~Copyable {
     }
 
     var isCarrying: Bool { carryingBefore != nil }
+    /// Where the records begin that the newest snapshot does not cover.
+    var keptFrom: UInt64 { previous?.boundary ?? 0 }
 
     // MARK: Slots
 

@@ -23,6 +23,7 @@ extension SnapshotFetcher {
         let bytes = min(Self.restoredBytesPerTurn, content - restoredBytes)
         let piece = UnsafeRawBufferPointer(start: memory + SnapshotBlock.headerBytes + restoredBytes, count: bytes)
         restoredBytes += bytes
+        doneBytes += UInt64(bytes)
         let isWhole = restoredBytes == content
         if isWhole {
             isLoaded = false

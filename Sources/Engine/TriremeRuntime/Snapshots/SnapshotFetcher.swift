@@ -22,12 +22,19 @@ struct SnapshotFetcher: ~Copyable {
     var shortcut: SnapshotShortcut = SnapshotShortcut()
     /// Whether only the ``shortcut`` wants a snapshot.
     private var isOptional: Bool = false
+    private var isCopyOnly: Bool = false
     /// Since when this replica cannot catch up from logs, or since when it can again.
     private var since: UInt64?
-    private var donor = ReplicaID(0)
+    private(set) var donor = ReplicaID(0)
+    /// Whether the donor's log runs out, so that the disk makes no pauses.
+    var isPressed: Bool = false
+    /// The bytes of snapshots that this replica has fetched or found in its file, and those that it has restored.
+    var doneBytes: UInt64 = 0
+    private var doneAtBegin: UInt64 = 0
     /// Which bytes of the present block are here, and which were asked for last.
     private var pieces: PieceMap
     private var asked = 0..<0
+    private var early: EarlyPieces = EarlyPieces()
     /// The last pull has asked for the whole blocks up to this one, too.
     private var askedThrough: UInt64 = 0
     private var window: PullWindow = PullWindow()
@@ -46,6 +53,7 @@ struct SnapshotFetcher: ~Copyable {
     /// When the next block may be pulled, so that the log's writes have the disk.
     private var resumeAt: UInt64 = 0
     private var times = BlockTimes()
+    private var disk: DiskShare
     /// How many snapshots the donors replaced by newer ones before they were here, since this replica last caught up.
     private var replaced = 0
     private var readAt: UInt64 = 0
@@ -65,6 +73,7 @@ struct SnapshotFetcher: ~Copyable {
         self.settings = settings
         memory = .allocate(byteCount: blockBytes, alignment: Limits.pageBytes)
         pieces = PieceMap(blockBytes: blockBytes)
+        disk = DiskShare(settings, blockBytes: blockBytes)
         file = SnapshotFile(
             description: SnapshotDescription(file: 0, slot: 0, cut: Cut(), lengthBytes: 0, checksum: 0),
             name: SnapshotName(origin: ReplicaID(0), generation: .zero, slot: 0), blockBytes: blockBytes)
@@ -76,6 +85,15 @@ struct SnapshotFetcher: ~Copyable {
     var isActive: Bool { phase != .idle && phase != .asking }
     /// Whether the snapshot needs the link more than batches do.
     var takesShortcut: Bool { isOptional && isActive }
+    /// Whether execution will go on after the snapshot's slot. A witness that only copies one keeps its own place in the order.
+    var replacesOrder: Bool { isActive && !isCopyOnly }
+
+    /// The work that is left, and at least 1. A restore usually takes a fraction of the transfer's time.
+    var bytesLeft: UInt64 {
+        let length = file.description.lengthBytes
+        return 1 + length - min(length, doneBytes - doneAtBegin) + (phase == .restoring ? 0 : length / 4)
+    }
+
     private func isNeeded(_ core: borrowing ReplicaCore) -> Bool { core.isStranded || copyAbove != nil }
     /// Nothing is executed while another state is on its way in.
     var holdsExecution: Bool { phase == .naming || phase == .restoring }
@@ -161,6 +179,7 @@ struct SnapshotFetcher: ~Copyable {
         _ now: UInt64, _ core: borrowing ReplicaCore, _ log: inout Log<Device>
     ) -> Bool {
         if isNeeded(core) { isOptional = false }
+        isCopyOnly = copyAbove != nil && !core.isStranded
         if isNeeded(core) || isOptional { since = nil } else { since = since ?? now }
         let isPassed = isActive && file.name.slot <= wantedAbove(core) || isOptional && shortcut.wish == nil
         guard isPassed || since.map({ now - $0 > 10 * Self.patienceNanoseconds }) ?? false else { return true }
@@ -206,6 +225,13 @@ struct SnapshotFetcher: ~Copyable {
         // All others were asked twice, and have none or are silent: a member that failed is better than nobody.
         if attempts >= 2 * UInt64(others.count) || others.isSubset(of: shunned) { shunned = MemberSet() }
         let members = others.subtracting(shunned).members
+        if attempts == 0, core.versions.level >= Versions.streamLevel,
+            let best = Lag.bestDonor(
+                among: Lag.membersAhead(core).intersection(MemberSet(members)).subtracting(core.membership.stateless),
+                core)
+        {
+            firstAsked = members.firstIndex(of: best.index) ?? firstAsked
+        }
         let member = ReplicaID(members[(firstAsked + Int(attempts)) % members.count])
         let request = SnapshotRequest(above: wantedAbove(core))
         network.send(.snapshotRequest, to: member) { request.encode(into: &$0) }
@@ -243,7 +269,7 @@ struct SnapshotFetcher: ~Copyable {
             return isOptional ? nil : refusal
         }
         log.beginSnapshot(name: offer.name, cut: offer.cut)
-        donor = member
+        (donor, doneAtBegin) = (member, doneBytes)
         file = SnapshotFile(
             description: SnapshotDescription(
                 file: log.writtenSnapshot.description.file, slot: offer.name.slot, cut: offer.cut,
@@ -251,6 +277,7 @@ struct SnapshotFetcher: ~Copyable {
             name: offer.name, blockBytes: Int(offer.blockBytes), digest: offer.digest)
         file.members = offer.members
         (askedThrough, window) = (0, PullWindow())
+        early.removeAll()
         pieces.clear()
         pieceBytes = settings.pieceBytes
         asked = 0..<0
@@ -271,8 +298,10 @@ struct SnapshotFetcher: ~Copyable {
         if replaced == Self.replacedUntilNotice {
             notices.add(
                 "catch-up: \(replaced) snapshots were replaced by newer ones, the last at member \(donor), before they were here; "
-                    + "raise catchUpPercent (now \(settings.catchUpPercent)), or log.segments of the members, so that a snapshot "
-                    + "lasts until it has been fetched")
+                    + "the load is more than this replica's link or disk carries, or the logs are too small: lower the load, or raise "
+                    + (core.versions.level < Versions.streamLevel && settings.catchUpPercent < 100
+                        ? "catchUpPercent (now \(settings.catchUpPercent)) or " : "")
+                    + "log.segments at the other members")
         }
         end(&log)
         beginAsking(now, &core)
@@ -312,7 +341,8 @@ struct SnapshotFetcher: ~Copyable {
     private mutating func took<Device: StorageDevice & ~Copyable>(ok: Bool, _ now: UInt64, _ log: inout Log<Device>) {
         let block = log.snapshotBlocks.taken
         guard !ok || !log.keepSnapshotBlock(contentBytes: file.contentBytes(block)) else {
-            dueAt = now + settings.catchUpPause(after: now - readAt, outlived: replaced, now: now)
+            doneBytes += UInt64(file.bytes(block))
+            dueAt = now + pause(after: now - readAt, logEnd: log.endOffset, now)
             return
         }
         phase = .pulling
@@ -322,20 +352,31 @@ struct SnapshotFetcher: ~Copyable {
         _ = times.note(log.snapshotBlocks, now: now)
     }
 
+    private mutating func pause(after nanoseconds: UInt64, logEnd: UInt64, _ now: UInt64) -> UInt64 {
+        isPressed ? 0 : disk.pause(after: nanoseconds, logEnd: logEnd, outlived: replaced, now: now)
+    }
+
     // MARK: Pieces
 
     private mutating func pull<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
         _ now: UInt64, _ core: inout ReplicaCore, _ log: inout Log<Device>, _ network: inout Wire
     ) {
         if let took = times.note(log.snapshotBlocks, now: now), !log.isIdle {
-            resumeAt = max(now, resumeAt) + settings.catchUpPause(after: took, outlived: replaced, now: now)
+            resumeAt = max(now, resumeAt) + pause(after: took, logEnd: log.endOffset, now)
+        }
+        while log.snapshotBlock != nil, let (piece, bytes) = early.take(through: log.snapshotBlocks.taken) {
+            _ = receive(piece, bytes, now: now, core: &core, log: &log)
+            guard phase == .pulling else { return }
         }
         // The receiver's disk sets the pace where it is the slowest, and has its pauses.
         guard log.snapshotBlock != nil, !asked.isEmpty || now >= resumeAt else { return }
         if pieces.firstMissing(in: asked) != nil {
-            // On a slow link a piece takes longer than the timeout.
+            // On a slow link a piece takes longer than the timeout, and each repair of a packet takes a round trip.
             if let packets = network.packets {
-                dueAt = max(dueAt, packets.lastFragment(of: ReplicaID(Limits.snapshotLane)).at + pullTimeout(core))
+                dueAt = max(
+                    dueAt,
+                    packets.lastFragment(of: ReplicaID(Limits.snapshotLane)).at + pullTimeout(core) + 3
+                        * core.timeouts.roundTrip(to: donor))
                 // The pieces wait behind the batches that were requested before.
                 if isOptional { dueAt = max(dueAt, shortcut.lastArrivalAt + 4 * pullTimeout(core)) }
             }
@@ -359,9 +400,10 @@ struct SnapshotFetcher: ~Copyable {
         asked = first..<(pieces.firstHeld(in: first..<most) ?? most)
         var bytes = asked.count
         askedThrough = block
-        // Later blocks need no buffers, since their pieces come in order. After a loss they are asked for again.
         if core.versions.level >= Versions.learnerLevel, window.isWide, asked.upperBound == total {
-            while askedThrough + 1 < file.blocks, bytes + file.bytes(askedThrough + 1) <= wanted {
+            while askedThrough + 1 < file.blocks, bytes + file.bytes(askedThrough + 1) <= wanted,
+                !early.holds(block: askedThrough + 1)
+            {
                 askedThrough += 1
                 bytes += file.bytes(askedThrough)
             }
@@ -378,14 +420,18 @@ struct SnapshotFetcher: ~Copyable {
         _ piece: SnapshotPiece, _ bytes: UnsafeRawBufferPointer, now: UInt64, core: inout ReplicaCore,
         log: inout Log<Device>
     ) -> Bool {
-        guard phase == .pulling, piece.tag == file.name.tag, piece.block == log.snapshotBlocks.taken,
-            let block = log.snapshotBlock
+        guard phase == .pulling, piece.tag == file.name.tag, piece.block >= log.snapshotBlocks.taken,
+            piece.block < file.blocks
         else { return false }
+        guard piece.block == log.snapshotBlocks.taken, let block = log.snapshotBlock else {
+            return early.keep(piece, bytes)
+        }
         let total = file.bytes(piece.block)
         let place = Int(piece.offset)..<Int(piece.offset) + bytes.count
         guard pieces.mark(place, of: total) else { return false }
         UnsafeMutableRawBufferPointer(rebasing: block[place]).copyMemory(from: bytes)
         hasGiven = true
+        doneBytes += UInt64(bytes.count)
         attempts = 0
         dueAt = now + pullTimeout(core)
         // A donor with smaller batches sends more pieces for the same bytes: fewer bytes are asked for then.
@@ -429,7 +475,7 @@ struct SnapshotFetcher: ~Copyable {
         isLoaded = false
         isReading = false
         since = nil
-        phase = .restoring
+        (phase, doneAtBegin) = (.restoring, doneBytes)
     }
     mutating func endRestore() { (phase, isChecking) = (.idle, false) }
     /// The replica ends, and so has a read.

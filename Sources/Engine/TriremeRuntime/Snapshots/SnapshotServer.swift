@@ -40,6 +40,7 @@ struct SnapshotServer: ~Copyable {
     /// Whether another replica is being given a snapshot.
     var isActive: Bool { active > 0 }
     private var share: LinkShare
+    private var disk: DiskShare
     /// When the last read of a block began, and when the next one may.
     private var readAt: UInt64 = 0
     private var resumeAt: UInt64 = 0
@@ -63,6 +64,7 @@ struct SnapshotServer: ~Copyable {
         self.settings = settings
         self.blockBytes = blockBytes
         share = LinkShare(settings, burstBytes: 256 << 10)
+        disk = DiskShare(settings, blockBytes: blockBytes)
         blocks = Array(repeating: Block(), count: settings.holdsSentBatches ? 6 : 2)
         memory = .allocate(byteCount: blocks.count * blockBytes, alignment: Limits.pageBytes)
     }
@@ -150,7 +152,7 @@ struct SnapshotServer: ~Copyable {
 
     /// Sends what was asked for, as far as the share goes.
     ///
-    /// - Parameter isUrgent: too few members have the state to decide, so there is no load to leave room for.
+    /// - Parameter isUrgent: the load waits for the transfer, since too few members have the state or the log runs out.
     mutating func turn<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
         now: UInt64, members: MemberSet, isUrgent: Bool, log: inout Log<Device>, network: inout Wire,
         counters: inout EngineCounters
@@ -238,7 +240,7 @@ struct SnapshotServer: ~Copyable {
         resumeAt =
             now
             + min(
-                settings.catchUpPause(after: took, outlived: outlived, now: now),
+                disk.pause(after: took, logEnd: log.endOffset, outlived: outlived, now: now),
                 longestPause(took, untilReplaced: left))
         blocks[i].isReading = false
         let file = block.name.flatMap { log.snapshot(named: $0) }

@@ -59,7 +59,15 @@ struct SnapshotShortcut {
     private static func lackingBatches(_ core: borrowing ReplicaCore) -> UInt64 {
         var count: UInt64 = 0
         for lane in MemberSet.first(core.membership.width) {
-            let (executed, decided) = (core.executor.cut[lane.index], core.learner.committed[lane.index])
+            let executed = core.executor.cut[lane.index]
+            // A stream brings each entry only with its batches, so the others know better what is decided.
+            var decided = core.learner.committed[lane.index]
+            for member in core.membership.others {
+                let status = core.status(of: member)
+                guard status.released(lane.index) > 0 else { continue }
+                decided = max(
+                    decided, Position(status.received(lane.index).generation, status.released(lane.index), digest: 0))
+            }
             core.lanes.forEach(lane) { track in
                 guard track.generation >= executed.generation else { return }
                 let last = track.generation == decided.generation ? decided.sequence : track.wanted

@@ -9,11 +9,14 @@ package struct SnapshotTaker {
     /// What execution may have set aside before the snapshot pauses no more, and before execution waits for it.
     private static var hurryBacklogBytes: Int { 8 << 20 }
     private static var backlogBytesMaximum: Int { 64 << 20 }
+    /// The indexes grow so much further for a member that catches up. They then hold about as many single commands as the default log.
+    private static var catchUpGrowth: Int { 4 }
 
     private let settings: EngineSettings
     private let application: any Application
     var pace: LogPace
     private var large: LargeState
+    private var hasWideIndexes: Bool = false
 
     // Why one is wanted.
     private var trigger: SnapshotTrigger
@@ -133,15 +136,38 @@ package struct SnapshotTaker {
             log.snapshotDescription?.lengthBytes ?? 0,
             inFlight == nil ? application.estimatedStateBytes : schedule.takenBytes)
     }
-    /// Each round of a replica with a disk.
+    /// Each round.
     func followSize<Device: StorageDevice & ~Copyable>(
         core: inout ReplicaCore, store: borrowing BatchStore, log: borrowing Log<Device>
     ) {
-        let bytes = expectedBytes(log)
-        let growth = large.indexGrowth(stateBytes: bytes, level: core.versions.level)
+        guard log.device.isDurable || hasWideIndexes else { return }
+        let growth = indexGrowth(isWide: hasWideIndexes, core, log)
         store.allow(growth: growth)
         core.note(.historyReach(slots: UInt64(growth * settings.core.entryHistorySlots)))
-        core.note(.writesLargeSnapshot(inFlight != nil && bytes >= LargeState.turnBytes))
+        core.note(
+            .writesLargeSnapshot(log.device.isDurable && inFlight != nil && expectedBytes(log) >= LargeState.turnBytes))
+    }
+
+    private func indexGrowth<Device: StorageDevice & ~Copyable>(
+        isWide: Bool, _ core: borrowing ReplicaCore, _ log: borrowing Log<Device>
+    ) -> Int {
+        let growth = large.indexGrowth(
+            stateBytes: log.device.isDurable ? expectedBytes(log) : 0, level: core.versions.level)
+        return isWide ? min(Self.catchUpGrowth * growth, Limits.indexGrowthMaximum) : growth
+    }
+
+    /// A member's catch-up would outlast an index. The indexes never shrink, so this holds from now on.
+    mutating func widenIndexes() { hasWideIndexes = true }
+
+    /// How much may follow the slot at which a member catches up, before the next snapshot can wait no longer.
+    func roomForCatchUp<Device: StorageDevice & ~Copyable>(core: borrowing ReplicaCore, log: borrowing Log<Device>)
+        -> SnapshotRoom
+    {
+        let eighths = UInt64(indexGrowth(isWide: true, core, log)) * SnapshotTrigger.latestEighths
+        return SnapshotRoom(
+            bytes: log.usableBytes - min(log.usableBytes, 3 * settings.shortLogBytes / 2),
+            batches: UInt64(settings.batchIndexCapacity) / 8 * eighths,
+            slots: UInt64(settings.core.entryHistorySlots) / 8 * eighths)
     }
 
     /// A witness takes no snapshot ◆. Returns the slot above which another member's would serve for the one that is wanted, if any is.
@@ -208,6 +234,7 @@ package struct SnapshotTaker {
         isTaking = true
         resumeAt = now
         times = BlockTimes()
+        pace.writes.beginSnapshot(now: now)
         schedule = SnapshotSchedule(
             now: now, room: roomLeft(core, store, log), formerBytes: stateBytes(log) + entryBytes)
         return true
@@ -222,8 +249,10 @@ package struct SnapshotTaker {
         _ core: borrowing ReplicaCore, _ store: borrowing BatchStore, _ log: borrowing Log<Device>
     ) -> SnapshotRoom {
         let slots = core.learner.history.limit
+        // Without a disk, the member that gets the snapshot needs the batches after it from the backlog.
+        let backlog = UInt64(settings.backlogBytes)
         return SnapshotRoom(
-            bytes: log.freeBytes,
+            bytes: log.device.isDurable ? log.freeBytes : backlog - min(backlog, log.endOffset - takenAt),
             batches: store.capacity - min(store.capacity, store.mostUncovered(by: core.snapshot.cut)),
             slots: slots - min(slots, core.learner.commitIndex - core.snapshot.slot))
     }
@@ -247,8 +276,9 @@ package struct SnapshotTaker {
         let isPressed = isUrgent || pace.writes.isBinding(now: now)
         let left = roomLeft(core, store, log)
         schedule.note(left)
-        guard now >= resumeAt || isPressed || schedule.isHurried(left) else { return }
-        var bytesLeft = Int(schedule.turnBytes(now: now, left, isUrgent: isPressed))
+        let mayGoOn = now >= resumeAt || isPressed || schedule.isHurried(left)
+        var bytesLeft = mayGoOn ? Int(schedule.turnBytes(now: now, left, isUrgent: isPressed)) : 0
+        pace.writes.noteSnapshot(isLate: bytesLeft >= SnapshotSchedule.turnBytes, now: now)
         while bytesLeft > 0, let room = log.snapshotRoom {
             let piece = UnsafeMutableRawBufferPointer(rebasing: room[..<min(bytesLeft, room.count)])
             let (bytes, isFinished): (Int, Bool)
@@ -366,14 +396,17 @@ package struct SnapshotTaker {
         now: UInt64, store: borrowing BatchStore, log: borrowing Log<Device>, core: inout ReplicaCore,
         tally: inout Tally
     ) {
-        if tally.counters.turns % 16 == 0, isLogSmall(log) { pace.pack(now: now) }
         guard inFlight != nil else {
             pace.writes.rest(now: now, end: log.endOffset, members: core.membership.all.count)
             core.note(.limitsRelease(false))
             return
         }
+        if tally.counters.turns % 16 == 0, isLogSmall(log) { pace.pack(now: now) }
+        // The state may have outgrown every estimate.
+        let taken = log.snapshotBlocks.taken
         pace.turn(
-            blocks: expectedBlocks(since: takenBefore, log), now: now, store: store, log: log, core: &core,
+            blocks: isTaking ? max(expectedBlocks(since: takenBefore, log), taken + taken / 8 + 1) : taken + 1,
+            room: roomLeft(core, store, log), now: now, store: store, log: log, core: &core,
             tally: &tally)
     }
 }

@@ -9,15 +9,21 @@ package struct SnapshotTrigger {
         var logRunsShort: Bool
         /// An executed batch is lost from the log.
         var coversDamage: Bool
-        /// Somebody fetches the former snapshot, whose place the next one takes.
+        /// A member needs the former snapshot or the log after it, which the next one gives up.
         var isServingFormer: Bool
+        /// The writes are slowed so that the log lasts for such a member.
+        var isLoadSlowed: Bool
 
-        package init(logRunsShort: Bool, coversDamage: Bool, isServingFormer: Bool) {
+        package init(logRunsShort: Bool, coversDamage: Bool, isServingFormer: Bool, isLoadSlowed: Bool = false) {
             self.logRunsShort = logRunsShort
             self.coversDamage = coversDamage
             self.isServingFormer = isServingFormer
+            self.isLoadSlowed = isLoadSlowed
         }
     }
+
+    /// A snapshot waits no longer than until an index is so full.
+    static var latestEighths: UInt64 { 6 }
 
     /// The log grows by so much between two snapshots.
     private let snapshotBytes: UInt64
@@ -55,10 +61,10 @@ package struct SnapshotTrigger {
         if demand.logRunsShort || demand.coversDamage || isDamaged || isWantedByDamage { return true }
         // While somebody fetches the former, the next one waits as long as it may.
         let isServing = demand.isServingFormer
-        let eighths: UInt64 = isServing || waits ? 6 : 4
+        let eighths: UInt64 = isServing || waits ? Self.latestEighths : 4
         if asked.slot > core.snapshot.slot, !isServing { return true }
         // This load would fill the log before the next one is durable, if that were not begun now.
-        if log.freeBytes < bytesDuringNext / (isServing ? 2 : 1) { return true }
+        if log.freeBytes < bytesDuringNext / (isServing ? 2 : 1), !(isServing && demand.isLoadSlowed) { return true }
         return log.endOffset - takenAt >= snapshotBytes + (waits ? snapshotBytes / 2 : 0)
             && !isServing
             || core.learner.commitIndex - core.snapshot.slot >= core.learner.history.limit / 8 * eighths

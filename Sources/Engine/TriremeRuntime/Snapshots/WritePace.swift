@@ -1,13 +1,18 @@
 // How fast the log may grow while a snapshot is written (PROTOCOL §8). The log gives nothing back until the snapshot is durable, so what is free
 // of it is spread over the time that the snapshot still takes. Pure: time is a value, in nanoseconds.
+import TriremeCore
 
 public struct WritePace: Sendable {
     /// What may be appended at once after a pause: some full batches, or what the pace allows in the longest turns. With the batches alone,
     /// a fast disk was held to four batches a turn, however much of the log was free.
     private static let fullBudget = ShareBudget(burstBytes: 256 << 10, burstNanoseconds: 4_000_000)
 
-    /// How long the disk takes for a block of the snapshot; 0: not known yet.
+    /// How long a block of the snapshot takes, at the disk or in the state machine; 0: not known yet.
     private var blockNanoseconds: UInt64 = 0
+    /// How long the snapshot has been behind its schedule since its last block, and when that was last looked at.
+    private var late: (nanoseconds: UInt64, at: UInt64) = (0, 0)
+    /// A batch counts as at least so many bytes, so that the places in the indexes last as long as the log.
+    private var placeBytes: UInt64 = 0
     private var bytesPerSecond: UInt64 = .max
     /// This replica's share of it.
     private var ownBytesPerSecond: UInt64 = .max
@@ -26,16 +31,24 @@ public struct WritePace: Sendable {
 
     public init() {}
 
+    public mutating func beginSnapshot(now: UInt64) { late = (0, now) }
+
+    /// Each turn while the state machine gives the snapshot. A snapshot on schedule waits by choice, so only a late one shows its real speed.
+    public mutating func noteSnapshot(isLate: Bool, now: UInt64) {
+        late = (late.nanoseconds + (isLate ? now - late.at : 0), now)
+    }
+
     /// A block of the snapshot is durable; it kept the disk for so long.
     public mutating func tookBlock(nanoseconds: UInt64) {
-        blockNanoseconds =
-            blockNanoseconds == 0 ? nanoseconds : blockNanoseconds - blockNanoseconds / 8 + nanoseconds / 8
+        let took = max(nanoseconds, exchange(&late.nanoseconds, with: 0))
+        // A small state has few blocks, so one stall must not count for long.
+        let former = blockNanoseconds == 0 ? took : min(blockNanoseconds, 8 * took)
+        blockNanoseconds = former - former / 8 + min(took, 8 * former) / 8
     }
 
     /// No snapshot is being written: the log may grow as it likes.
     public mutating func rest(now: UInt64, end: UInt64, members: Int) {
-        self.end = end
-        boundAt = nil
+        (self.end, boundAt, placeBytes) = (end, nil, 0)
         measureGrowth(now: now, end: end)
         refill(bytesPerSecond: .max, members: members, now: now)
     }
@@ -44,11 +57,17 @@ public struct WritePace: Sendable {
     ///
     /// - Parameters:
     ///   - free: bytes that may be appended before the log is full.
+    ///   - places: batches that may be appended before an index is full.
     ///   - blocksLeft: of the snapshot, as far as that is known.
     ///   - end: where the log ends.
     ///   - members: how many share the pace.
-    public mutating func turn(now: UInt64, free: UInt64, blocksLeft: UInt64, end: UInt64, members: Int) {
-        let milliseconds = blocksLeft * blockNanoseconds / 1_000_000
+    public mutating func turn(
+        now: UInt64, free: UInt64, places: UInt64 = .max, blocksLeft: UInt64, end: UInt64, members: Int
+    ) {
+        // A block that is overdue will probably take as long again.
+        let milliseconds = (blocksLeft * blockNanoseconds + late.nanoseconds) / 1_000_000
+        let free = min(free, min(places, UInt64(UInt32.max)) * UInt64(Limits.batchBytesMaximum))
+        placeBytes = free / max(1, places)
         // A quarter stays for a disk that gets slower meanwhile.
         refill(bytesPerSecond: milliseconds == 0 ? .max : free * 750 / milliseconds, members: members, now: now)
         all.spend(end - min(end, self.end))
@@ -74,13 +93,16 @@ public struct WritePace: Sendable {
                 own.wait(for: 0, bytesPerSecond: ownBytesPerSecond))
     }
     /// This replica has appended a batch of its own clients.
-    public mutating func took(ownBytes: Int) { own.spend(UInt64(ownBytes)) }
+    public mutating func took(ownBytes: Int) {
+        own.spend(max(UInt64(ownBytes), placeBytes))
+        all.spend(placeBytes - min(placeBytes, UInt64(ownBytes)))
+    }
 
     /// Whether another replica may be told that one of its batches is done with here. It then sends the next one, so that no replica is
     /// faster for long than the slowest disk allows.
     public mutating func mayRelease(bytes: Int) -> Bool {
         guard released.isOpen else { return false }
-        released.spend(UInt64(bytes))
+        released.spend(max(UInt64(bytes), placeBytes))
         return true
     }
 
@@ -100,7 +122,7 @@ public struct WritePace: Sendable {
         // A window for averaging, and not a timeout.
         guard elapsed >= 1_000_000_000 else { return }
         let rate = (end - min(end, since.end)) / max(1, elapsed / 1_000_000) * 1_000
-        growth = max(rate, growth - growth / 16)
+        growth = max(rate, growth - growth / 4)
         growthSince = (now, end)
     }
 

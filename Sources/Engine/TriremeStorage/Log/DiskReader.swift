@@ -9,12 +9,15 @@ public enum DiskReader: Equatable, Sendable {
     case fetcher
     /// The replica that gives its snapshot, into that place of its memory.
     case server(place: Int)
+    /// The stream for the member of that number, which catches up.
+    case stream(member: Int)
 
     /// As a part of a device's token.
     var word: UInt32 {
         switch self {
         case .batch(let buffer): buffer << 2
         case .scrubber: 1
+        case .stream(let member): UInt32(member + 1) << 2 | 1
         case .fetcher: 2
         case .server(let place): UInt32(place) << 2 | 3
         }
@@ -23,7 +26,7 @@ public enum DiskReader: Equatable, Sendable {
         self =
             switch word & 3 {
             case 0: .batch(buffer: word >> 2)
-            case 1: .scrubber
+            case 1: word == 1 ? .scrubber : .stream(member: Int(word >> 2) - 1)
             case 2: .fetcher
             default: .server(place: Int(word >> 2))
             }

@@ -8,9 +8,13 @@ extension Log where Device: ~Copyable {
     public mutating func release(before offset: UInt64, after index: LogIndex) {
         precondition(index <= stream.appended && offset <= stream.tail)
         let start = stream.geometry.segmentStart(offset)
+        lastRelease = max(lastRelease, start)
         wantedRelease = (max(start, wantedRelease?.before ?? 0), max(index, wantedRelease?.after ?? 0))
         superblockIfReleased()
     }
+    /// Where the log begins once the releases so far are durable.
+    public var releasedOffset: UInt64 { max(oldestNeeded, lastRelease) }
+
     /// Whether a release waits for its carry-forward or for the superblock.
     public var isReleasing: Bool { wantedRelease != nil || superblock.isBusy }
     mutating func superblockIfReleased() {

@@ -49,6 +49,7 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
     public internal(set) var formerSnapshot: SnapshotFile?
     /// The release that waits for its carry-forward, and the one that waits for the superblock.
     var wantedRelease: (before: UInt64, after: LogIndex)?
+    var lastRelease: UInt64 = 0
     private var readsInFlight = 0
     private var toldFailure = false
     private var superblockDone = false
@@ -222,7 +223,7 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
     // MARK: reading records
 
     public var canRead: Bool { readsInFlight < stream.options.readsInFlight }
-    /// Starts to read the record of `bytes` (whole pages, at most a batch) at a stream offset into page-aligned memory.
+    /// Starts to read the records of `bytes` (whole pages of one segment) at a stream offset into page-aligned memory.
     public mutating func read(
         recordAt offset: UInt64, bytes: Int, into frame: UnsafeMutableRawPointer, for reader: DiskReader
     ) {

@@ -21,6 +21,9 @@ struct CongestionWindow {
     /// A paced run has what the path carries in this time. Timers are not much more exact.
     private static var runNanoseconds: UInt64 { 50_000 }
 
+    /// A longer route multiplies the window by at most this, which bounds the harm of a mistake.
+    private static var routeGrowthMaximum: Double { 8 }
+
     private struct Round {
         var beganAt: UInt64 = 0
         var deliveredBytes: Int = 0
@@ -41,12 +44,15 @@ struct CongestionWindow {
     private var mostInflow: Double = 0
     private var wasInFlight: Int = 0
     private(set) var delay: PathDelay = PathDelay()
+    private var route: RouteWatch = RouteWatch()
+    /// The window before the delay jumped. The jump looks like a queue until ``route`` has confirmed it.
+    private var beforeJump: (size: Int, congestedUntil: UInt64, overloadedUntil: UInt64) = (0, 0, 0)
     private var cutAt: UInt64 = 0
     private var overloadedUntil: UInt64 = 0
     private var congestedUntil: UInt64 = 0
     /// Until then runs are short and spread over the round trip, since a queue on the path may hold less than a window.
     private var lossyUntil: UInt64 = 0
-    private(set) var gap: PacketGap = PacketGap()
+    var gap: PacketGap = PacketGap()
     private(set) var pausedUntil: UInt64 = 0
 
     var bytes: Int { max(2 * packetBytes, min(size, delay.drain.limitBytes ?? size)) }
@@ -94,6 +100,7 @@ struct CongestionWindow {
     mutating func noteDelivered(_ delivered: Int, inflow: Int, now: UInt64) {
         round.deliveredBytes += delivered
         round.inflowBytes += inflow
+        route.note(inflowBytes: inflow)
         if isUsed, !isCongested(now: now), delay.latestQueue < queueTarget / 2 {
             size = min(size + delivered, Self.bytesMaximum)
         }
@@ -114,6 +121,21 @@ struct CongestionWindow {
     private mutating func noteCongestion(isOverload: Bool, now: UInt64) {
         congestedUntil = now + 1_000_000_000 + 16 * UInt64(delay.base)
         if isOverload { overloadedUntil = congestedUntil }
+    }
+
+    /// Returns whether a packet has confirmed a longer route. The window then grows with the round trip, so that the rate stays.
+    mutating func followRoute(sentAt: UInt64, arrivedAt: UInt64, roundTrip: UInt64, now: UInt64) -> Bool {
+        if !route.hasJump { beforeJump = (size, congestedUntil, overloadedUntil) }
+        guard let jump = route.note(sentAt: sentAt, arrivedAt: arrivedAt),
+            // A clock that was set does not change the round trip.
+            Double(roundTrip) > delay.leastRoundTrip + Double(jump) / 2
+        else { return false }
+        (size, congestedUntil, overloadedUntil) = beforeJump
+        let growth = min(Double(roundTrip) / max(1, delay.leastRoundTrip), Self.routeGrowthMaximum)
+        // Losses show a full queue, which other traffic may have filled at once.
+        if isUsed, now >= lossyUntil { size = min(Int(Double(size) * growth), Self.bytesMaximum) }
+        (delay, round) = (PathDelay(), Round(beganAt: now, mostInFlight: size))
+        return true
     }
 
     mutating func note(_ sample: PathDelay.Sample, loss: Double, inFlight: Int, now: UInt64) {

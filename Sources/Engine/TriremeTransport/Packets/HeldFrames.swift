@@ -15,6 +15,8 @@ public enum Route: Equatable, Sendable {
         case .hop(let member), .catchUp(let member): member
         }
     }
+    fileprivate var isCatchUp: Bool { if case .catchUp = self { true } else { false } }
+
     fileprivate var queue: Int {
         switch self {
         case .group: Limits.members
@@ -50,7 +52,7 @@ struct HeldFrame {
 /// One queue for each route. A frame ends, and its token comes back, once it is sent, confirmed, and out of the kernel's hands.
 struct HeldFrames {
     /// A route keeps at most so many frames after sending them. A member that still lacks an older one has to request it, so that a distant
-    /// or paused member never uses up the sender's buffers.
+    /// or paused member never uses up the sender's buffers. The engine itself bounds the frames of a catch-up.
     static var keptMaximum: Int { 64 }
     private static var capacity: Int { 256 }
 
@@ -140,7 +142,7 @@ struct HeldFrames {
         guard isSent else { return }
         var expired = next(of: route)
         expired.serial &-= UInt32(Self.keptMaximum)
-        change(expired) { $0.awaited = MemberSet() }
+        if !route.isCatchUp { change(expired) { $0.awaited = MemberSet() } }
         queues[route.queue].unsent &+= 1
         if queues[route.queue].unsent == queues[route.queue].end { waiting &= ~(1 << route.queue) }
     }

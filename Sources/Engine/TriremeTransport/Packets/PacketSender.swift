@@ -23,6 +23,8 @@ struct PacketSender {
     private(set) var excluded: MemberSet = MemberSet()
     /// The members whose windows hold the group back only where a quorum needs them.
     var unheeded: MemberSet = MemberSet()
+    /// The members that are so far away, or so far behind, that a quorum should not wait for them.
+    var distant: MemberSet = MemberSet()
     private(set) var others: MemberSet = MemberSet()
     private(set) var paths: [PeerPath] = (0..<Limits.members).map { PeerPath(ReplicaID($0)) }
     var frames: HeldFrames = HeldFrames()
@@ -48,7 +50,7 @@ struct PacketSender {
 
     mutating func follow(others next: MemberSet) {
         for member in others.subtracting(next) {
-            writeOff(member)
+            paths[member.index].writeOff(group: &group, direct: &direct[member.index], &frames)
             frames.discardUnsent(.hop(member))
             frames.discardUnsent(.catchUp(member))
             paths[member.index] = PeerPath(member)
@@ -62,11 +64,11 @@ struct PacketSender {
         others = next
     }
     mutating func exclude(_ members: MemberSet) {
-        for member in members.subtracting(excluded).intersection(others) { writeOff(member) }
+        // The direct flow goes on, since it carries the catch-up.
+        for member in members.subtracting(excluded).intersection(others) {
+            paths[member.index].writeOff(.group, &group, &frames)
+        }
         excluded = members
-    }
-    private mutating func writeOff(_ member: ReplicaID) {
-        paths[member.index].writeOff(group: &group, direct: &direct[member.index], &frames)
     }
 
     // MARK: Receipts and timeouts
@@ -170,8 +172,9 @@ struct PacketSender {
         if receivers.isEmpty { frames.discardUnsent(.group) }
         guard let frame = frames[frames.next(of: .group)] else { return nil }
         let wanted = frame.bytes - frame.sentBytes
+        let spared = spare(among: receivers, now: now)
         var (allowed, open, full, roundTrip) = (wanted, MemberSet(only: me), MemberSet(), UInt64(0))
-        for member in present(receivers.intersection(terms.acceptors)) {
+        for member in present(receivers.intersection(terms.acceptors)).subtracting(spared) {
             let allowance = paths[member.index].allowance(wanted, in: .group, now: now)
             guard allowance == 0 else {
                 open.insert(member)
@@ -191,6 +194,27 @@ struct PacketSender {
             return nil
         }
         return advance(.group, frame, allowed: allowed, to: receivers, slicing, now)
+    }
+
+    /// The distant members and those with faulty links, if the others are a quorum. Their windows then have no say in the group flow.
+    private mutating func spare(among receivers: MemberSet, now: UInt64) -> MemberSet {
+        let faulty = faulty(now: now)
+        let spared = distant.union(faulty)
+        guard !spared.isEmpty, !terms.waitsForSlowMembers else { return MemberSet() }
+        var sound = MemberSet(only: me)
+        for member in present(receivers.subtracting(spared)) where now < paths[member.index].quietAt {
+            sound.insert(member)
+        }
+        guard terms.isQuorum(sound) else { return MemberSet() }
+        for member in faulty.intersection(receivers) { paths[member.index].window.gap.keepTolerance(now: now) }
+        return spared
+    }
+
+    /// The members whose links lose packets at any pace.
+    func faulty(now: UInt64) -> MemberSet {
+        var faulty = MemberSet()
+        for member in others where paths[member.index].window.gap.isFaulty(now: now) { faulty.insert(member) }
+        return faulty
     }
 
     private mutating func noteBottleneck(_ member: ReplicaID, _ now: UInt64) {

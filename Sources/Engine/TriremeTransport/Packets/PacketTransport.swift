@@ -31,8 +31,13 @@ public final class PacketTransport {
     @exclusivity(unchecked) private var receiver: PacketReceiver = PacketReceiver()
     @exclusivity(unchecked) private var slowLinks: SlowLinkJudge = SlowLinkJudge()
     @exclusivity(unchecked) private var notices: SlowLinkNotices
+    @exclusivity(unchecked) private var skipping: MemberSet = MemberSet()
+    /// The slow links that were last reported.
+    @exclusivity(unchecked) private var toldSlow: MemberSet = MemberSet()
     @exclusivity(unchecked) private var ways: [WayJudge] = Array(repeating: WayJudge(), count: Limits.members)
     @exclusivity(unchecked) private var waysDueAt: UInt64 = 0
+    /// The members for which multicast is being tried again, and whose own ports do not explain a loss.
+    @exclusivity(unchecked) private var multicastTrials: MemberSet = MemberSet()
     /// Since the ways were judged: the members that were sent packets, and those of them that got multicast.
     @exclusivity(unchecked) private var addressed: (all: MemberSet, byMulticast: MemberSet) = (MemberSet(), MemberSet())
     @exclusivity(unchecked) private var changes: [PathChange] = []
@@ -60,6 +65,11 @@ public final class PacketTransport {
     }
     public func follow(_ terms: PacingTerms) { sender.terms = terms }
 
+    /// - Parameter skipping: the members that want no new batches while they catch up. This replica may be among them.
+    public func follow(distant: MemberSet, skipping: MemberSet) {
+        (sender.distant, self.skipping) = (distant, skipping)
+    }
+
     // MARK: The way in
 
     public func beginTurn(now: UInt64) {
@@ -84,7 +94,7 @@ public final class PacketTransport {
     }
     private func note(_ tag: PacketTag?, bytes: Int, from member: ReplicaID, _ arrivedAt: UInt64) {
         // A switch may flood this replica with a group that it has left.
-        guard let tag, sender.others.contains(member), tag.flow == .direct || !notices.excluding.contains(member) else {
+        guard let tag, sender.others.contains(member), tag.flow == .direct || !excludingOrigins.contains(member) else {
             return
         }
         packetAt[member.index] = now
@@ -109,15 +119,17 @@ public final class PacketTransport {
     public func expire() {
         sender.expire(now: now)
         if now >= waysDueAt { judgeWays() }
+        for member in multicastTrials.intersection(addressed.byMulticast)
+        where ways[member.index].failsTrial(group: sender.paths[member.index].counts(of: .group), now: now) {
+            lossyMembers.insert(member)
+        }
         if !slowLinks.slow.isEmpty, !isQuorum(slowLinks.slow.complement(Limits.members)) {
             slowLinks.takeBack(slowLinks.slow)
         }
-        if slowLinks.slow != sender.excluded {
-            for member in slowLinks.slow.subtracting(sender.excluded) {
-                changes.append(.slowLink(member, bytesPerSecond: UInt64(min(slowLinks.capacities[member.index], 1e12))))
-            }
-            sender.exclude(slowLinks.slow)
+        for member in slowLinks.slow.subtracting(exchange(&toldSlow, with: slowLinks.slow)) {
+            changes.append(.slowLink(member, bytesPerSecond: UInt64(min(slowLinks.capacities[member.index], 1e12))))
         }
+        sender.exclude(slowLinks.slow.union(skipping.intersection(sender.others)))
         sender.unheeded = slowLinks.onTrial.union(sender.terms.waitsForSlowMembers ? MemberSet() : notices.named)
     }
     public var deadline: UInt64 { sender.deadline(now: now) }
@@ -191,12 +203,13 @@ public final class PacketTransport {
     /// The next change that the network has to carry out or report.
     public func takeChange() -> PathChange? { changes.isEmpty ? nil : changes.removeFirst() }
     /// The origins whose multicast groups this replica should leave.
-    public var excludingOrigins: MemberSet { notices.excluding }
+    public var excludingOrigins: MemberSet { skipping.contains(me) ? sender.others : notices.excluding }
 
     /// The members that other origins have left behind do not count.
     private func isQuorum(_ members: MemberSet) -> Bool {
         sender.terms.isQuorum(
-            sender.present(members.intersection(sender.others)).union(MemberSet(only: me)).subtracting(notices.named))
+            sender.present(members.intersection(sender.others)).union(MemberSet(only: me)).subtracting(
+                notices.named.union(skipping)))
     }
 
     private func judgeLinks() {
@@ -217,6 +230,7 @@ public final class PacketTransport {
     private func judgeWays() {
         waysDueAt = now + WayJudge.periodNanoseconds
         notices.expire(now: now)
+        multicastTrials = MemberSet()
         let hasLossyAcceptor = !exchange(&lossyMembers, with: MemberSet()).intersection(sender.terms.acceptors).isEmpty
         for member in sender.others {
             let index = member.index
@@ -224,7 +238,7 @@ public final class PacketTransport {
             if !isHeard { slowLinks.takeBack(MemberSet(only: member)) }
             // The group does not wait for these members, so their own ports may be what loses the packets.
             let mayBeOverrun =
-                slowMembers.contains(member) || slowLinks.isOverrunning(member)
+                slowMembers.union(skipping).contains(member) || slowLinks.isOverrunning(member)
                 || !(sender.terms.acceptors.contains(member) || hasLossyAcceptor)
             let verdict = ways[index].review(
                 group: sender.paths[index].counts(of: .group), direct: sender.paths[index].counts(of: .direct),
@@ -232,6 +246,7 @@ public final class PacketTransport {
                 isUnreached: isHeard && sender.paths[index].isAbsent && addressed.all.contains(member),
                 mayBeOverrun: mayBeOverrun, now: now)
             if ways[index].needsUnicast { lossyMembers.insert(member) }
+            if ways[index].isOnTrial, !mayBeOverrun { multicastTrials.insert(member) }
             let percent = Int(100 * ways[index].judgedLoss)
             switch verdict {
             case .newPort(let ofMulticast):
@@ -265,6 +280,15 @@ public final class PacketTransport {
     }
     /// The batches and pieces of snapshots that are held for a member's catch-up.
     public func backlog(of member: ReplicaID) -> Int { sender.frames.count(.catchUp(member)) }
+
+    /// Those of them that wait for room in the window.
+    public func unsentBacklog(of member: ReplicaID) -> Int { sender.frames.unsent(.catchUp(member)) }
+
+    /// Whether a member's receipts have stopped. No window limits what is sent to it then.
+    public func isAbsent(_ member: ReplicaID) -> Bool { sender.paths[member.index].isAbsent }
+
+    /// The members whose links lose packets at any pace.
+    public var faultyMembers: MemberSet { sender.faulty(now: now) }
     /// The batches that are on their way to the next member of a ring; 0 if its receipts have stopped.
     public func batchesOnHop(to member: ReplicaID) -> Int { isSilent(member) ? 0 : sender.frames.count(.hop(member)) }
     /// Whether a member's receipts have stopped for longer than a busy host pauses a thread.

@@ -23,6 +23,8 @@ struct PeerPath {
     /// After so many repeats of the same bytes the member has to request the batch, perhaps from somebody else.
     private static var repeatsMaximum: UInt8 { 16 }
     private static var repairsMaximum: Int { 512 }
+    /// Reordering is forgotten after so long without a needless repeat.
+    private static var reorderMemoryNanoseconds: UInt64 { 4_000_000_000 }
 
     private struct Progress {
         /// No earlier packet is in flight.
@@ -60,6 +62,7 @@ struct PeerPath {
     private var latestAnswerNanoseconds: UInt64 = 0
     /// By how much packets were overtaken lately.
     private var reorderNanoseconds: UInt64 = 0
+    private var reorderedAt: UInt64 = 0
     private var unrequestedBytes: Int = 0
     private var lastSent: (at: UInt64, request: PacketTag.Request) = (0, .none)
     /// Since when packets are in flight and no receipt has brought news.
@@ -162,6 +165,7 @@ struct PeerPath {
             } else if packet.lost.contains(member) {
                 sent[number].lost.remove(member)
                 noteMistake(in: index, age: now - packet.sentAt)
+                reorderedAt = now
                 mistakes += 1
             }
         }
@@ -192,10 +196,16 @@ struct PeerPath {
 
     private mutating func measure(_ packet: SentPacket, _ receipt: Receipt.Header, now: UInt64) {
         let elapsed = now - packet.sentAt
+        let travelled = elapsed - min(elapsed, UInt64(receipt.heldNanoseconds))
+        if window.followRoute(
+            sentAt: packet.sentAt, arrivedAt: receipt.latest.arrivedAt, roundTrip: travelled, now: now)
+        {
+            (roundTrip, answer, lateAnswer) = (AnswerTime(), AnswerTime(), AnswerTime())
+        }
         // A process that was stopped for seconds, here or there, must not delay the next probes by as much.
         let most = min(
             roundTrip.timeout.map { 2 * $0 + Self.absenceNanoseconds / 4 } ?? .max, Self.sampleNanosecondsMaximum)
-        let network = min(elapsed - min(elapsed, UInt64(receipt.heldNanoseconds)), most)
+        let network = min(travelled, most)
         latestAnswerNanoseconds = elapsed
         roundTrip.note(network)
         if packet.request == .withStatus {
@@ -233,7 +243,7 @@ struct PeerPath {
                 flows[index].inFlight -= Int(packet.slice.bytes)
                 flows[index].lastLost = number
                 count(lost: 1, in: index)
-                reorderNanoseconds -= reorderNanoseconds / 32
+                reorderNanoseconds -= reorderNanoseconds / (now < reorderedAt + Self.reorderMemoryNanoseconds ? 32 : 1)
                 window.noteLoss(sentAt: packet.sentAt, loss: loss, now: now)
                 if !packet.replaced.contains(member) { repair(packet.slice, &frames) }
             }
@@ -305,7 +315,7 @@ struct PeerPath {
         (isProbing, probes, lossAt) = (false, 0, .max)
         precondition(inFlight == 0, "bytes are in flight without a packet")
     }
-    private mutating func writeOff(_ flow: Flow, _ sent: inout SentPackets, _ frames: inout HeldFrames) {
+    mutating func writeOff(_ flow: Flow, _ sent: inout SentPackets, _ frames: inout HeldFrames) {
         for number in max(flows[flow.rawValue].oldest, sent.oldest)..<sent.next
         where sent[number].inFlight.contains(member) {
             sent[number].inFlight.remove(member)

@@ -15,7 +15,7 @@ package struct WayJudge {
     /// A period lasts until so many packets have arrived or were lost.
     private static var leastPackets: Int { 20 }
     /// The wait before multicast is tried again. It doubles with each trial that fails.
-    private static var retryNanoseconds: ClosedRange<UInt64> { 30_000_000_000...600_000_000_000 }
+    private static var retryNanoseconds: ClosedRange<UInt64> { 4_000_000_000...8_000_000_000 }
 
     /// The share of the packets that the last period lost, and the share that led to the last verdict.
     package private(set) var loss: Double = 0
@@ -31,6 +31,22 @@ package struct WayJudge {
     private var trialPeriods: Int = 0
 
     package init() {}
+
+    var isOnTrial: Bool { trialPeriods > 0 }
+
+    /// Ends a trial of multicast at its first losses, so that frequent trials cost little. Returns whether it has.
+    package mutating func failsTrial(group: PacketCounts, now: UInt64) -> Bool {
+        let ofTrial = group - before.group
+        guard isOnTrial, ofTrial.lost >= Self.leastPackets / 2, ofTrial.loss > Self.badLoss else { return false }
+        before.group = group
+        beginUnicast(now: now)
+        return true
+    }
+
+    private mutating func beginUnicast(now: UInt64) {
+        (retryAt, trialPeriods, bad.multicast) = (now + retryWait, 0, 0)
+        retryWait = min(2 * retryWait, Self.retryNanoseconds.upperBound)
+    }
 
     /// Ends a period.
     ///
@@ -67,8 +83,7 @@ package struct WayJudge {
         judgedLoss = min(1, max(multicastLoss, unicastLoss))
         if bad.multicast >= (trialPeriods > 0 ? 1 : 4), ofDirect.delivered > 0, unicastLoss < multicastLoss / 4 {
             let isNews = trialPeriods == 0
-            (retryAt, trialPeriods, bad.multicast) = (now + retryWait, 0, 0)
-            retryWait = min(2 * retryWait, Self.retryNanoseconds.upperBound)
+            beginUnicast(now: now)
             return isNews ? .unicast : nil
         }
         if bad.multicast > 0, bad.multicast % 2 == 0, isUnreached || unicastLoss < multicastLoss / 2 {
@@ -80,6 +95,8 @@ package struct WayJudge {
         }
         guard trialPeriods > 0, isMulticast, bad.multicast == 0 else { return nil }
         trialPeriods -= 1
-        return trialPeriods == 0 ? .multicast : nil
+        guard trialPeriods == 0 else { return nil }
+        retryWait = Self.retryNanoseconds.lowerBound
+        return .multicast
     }
 }

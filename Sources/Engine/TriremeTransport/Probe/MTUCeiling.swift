@@ -3,10 +3,10 @@
 /// Reading the routes takes several system calls for each member. So that waits for a change of the interface, or for a refused send.
 package struct MTUCeiling {
     /// A ceiling below the interface's MTU is tried again after so long.
-    private static var retryNanoseconds: UInt64 { 60_000_000_000 }
+    private static var retryNanoseconds: UInt64 { 5_000_000_000 }
 
     package private(set) var bytes: Int
-    private var interfaceBytes: Int
+    private(set) var interfaceBytes: Int
     private var retryAt: UInt64
 
     package init(bytes: Int, interfaceBytes: Int, now: UInt64) {

@@ -9,11 +9,19 @@ extension UDPNetwork {
     private static var rejoinNanoseconds: ClosedRange<UInt64> { 100_000_000...10_000_000_000 }
 
     private static var interfaceCheckNanoseconds: UInt64 { 1_000_000_000 }
+    /// A route that changes for a moment can make the kernel refuse the offload. Each further trial costs the repair of one window.
+    private static var offloadRetryNanoseconds: UInt64 { 5_000_000_000 }
 
     /// Loopback carries what its interface says.
     var asksPaths: Bool { packetSends != nil }
     /// Bytes that the next datagrams may have, IP's header included.
     public var mtuBytes: Int { paths.mtuBytes }
+
+    /// Whether this replica sends packet by packet, since the kernel has lately refused to cut its frames.
+    public var isOffloadRefused: Bool { offloadRetryAt != .max }
+
+    /// Whether a route or a path carries less than the interface.
+    public var isMTUReduced: Bool { asksPaths && mtuBytes < ceiling.interfaceBytes }
     /// See ``PathSizes/findNarrow(among:allAsk:)``.
     public mutating func findNarrowPaths(among connected: MemberSet) -> MemberSet {
         paths.findNarrow(among: connected, allAsk: packets != nil)
@@ -97,6 +105,10 @@ extension UDPNetwork {
         }
         if asksPaths, now >= interfaceCheckAt {
             interfaceCheckAt = now + Self.interfaceCheckNanoseconds
+            if now >= offloadRetryAt {
+                (options.segmentationOffload, offloadRetryAt) = (true, .max)
+                cutForPaths()
+            }
             if sockets.isInterfaceRemade { (rejoinWait, rejoinAt) = (Self.rejoinNanoseconds.lowerBound, now) }
         }
         if now >= rejoinAt { rejoin() }
@@ -183,10 +195,11 @@ extension UDPNetwork {
         cutForPaths()
     }
 
-    /// Cuts frames here from now on. While the socket has a segment size the kernel refuses single datagrams, too. It costs speed only.
+    /// Cuts frames here for a while. While the socket has a segment size the kernel refuses single datagrams, too. It costs speed only.
     public mutating func stopOffloading() {
         guard options.segmentationOffload, plan.fragmentsPerSend > 1 else { return }
         options.segmentationOffload = false
+        offloadRetryAt = now + Self.offloadRetryNanoseconds
         counters.segmentationOffloadsRefused &+= 1
         cutForPaths()
     }

@@ -61,6 +61,7 @@ public struct UDPNetwork: Network, ~Copyable {
     var watchAt: UInt64 = 0
     var rejoinWait: UInt64 = 0
     var interfaceCheckAt: UInt64 = 0
+    var offloadRetryAt: UInt64 = .max
 
     /// When batches had to wait for buffers here, or this replica for a processor.
     var lateAt: UInt64 = 0

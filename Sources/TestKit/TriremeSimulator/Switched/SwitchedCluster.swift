@@ -1,4 +1,4 @@
-// Engines with the default settings, in memory, on a packet switch. It measures the transport in virtual time, where CPUs are never the limit.
+// Engines with the default settings on a packet switch. It measures the transport in virtual time, where CPUs are never the limit.
 import TriremeCore
 import TriremeRuntime
 import TriremeStorage
@@ -8,39 +8,24 @@ package final class SwitchedCluster {
     /// The replicas' clocks have run for so long at the start.
     private static var uptime: UInt64 { 1_000_000_000 }
 
-    private final class Member {
-        @exclusivity(unchecked) var engine: Engine<MemoryDevice, SimulatedNetwork>
-        let endpoint: Endpoint
-        let load: SteadyLoad
-        var wakeAt: UInt64 = .max
-
-        init(_ settings: EngineSettings, endpoint: Endpoint, snapshotBytes: Int) throws {
-            let load = SteadyLoad(snapshotBytes: snapshotBytes)
-            let pool = BufferPool(
-                batchBytes: settings.batchBytes, own: settings.ownBuffers, receive: settings.receiveBuffers,
-                reserve: EngineSettings.reserveBuffers)
-            (self.endpoint, self.load) = (endpoint, load)
-            engine = try Engine.open(
-                settings, network: SimulatedNetwork(endpoint), pool: pool, application: load, gateway: load
-            ) { _ in
-                Log(
-                    volatile: MemoryDevice(),
-                    identity: LogIdentity(clusterLow: 1, clusterHigh: 1, replica: endpoint.replica, salt: 1),
-                    generation: Generation(epoch: 1, counter: 1), members: settings.core.members,
-                    geometry: LogGeometry(segmentBytes: 64 << 20, segments: 16), options: LogOptions())
-            }
-            engine.start()
-        }
+    /// In nanoseconds. The longest includes commands that still wait.
+    package struct Latencies {
+        package let median: UInt64
+        package let p99: UInt64
+        package let longest: UInt64
     }
 
     package let wire: Wire
     private let queue: EventQueue = EventQueue()
-    private var members: [Member] = []
+    private var members: [SwitchedMember] = []
     private var random: CoreRandom
 
     /// Starts one member for each link, and runs until the newest cluster version is in force.
+    ///
+    /// - Parameter logMebibytes: `nil` keeps the logs in memory.
     package init(
-        _ packetSwitch: PacketSwitch, delayNanoseconds: UInt64 = 10_000, snapshotBytes: Int = 0, seed: UInt64 = 1,
+        _ packetSwitch: PacketSwitch, delayNanoseconds: UInt64 = 10_000, snapshotBytes: Int = 0,
+        logMebibytes: Int? = nil, seed: UInt64 = 1,
         change: (inout EngineSettings) -> Void = { _ in }
     ) throws {
         let count = packetSwitch.megabits.count
@@ -57,10 +42,13 @@ package final class SwitchedCluster {
             (core.offers, core.prefaults) = (core.knows, false)
             var settings = EngineSettings(core: core, retainedBatches: 256, seed: random.next())
             settings.spanHosts(followsPath: true)
+            let geometry = logMebibytes.map { LogGeometry(segmentBytes: max(1, $0 / 16) << 20, segments: min($0, 16)) }
+            if let geometry { (settings.retainedBatches, settings.snapshotBytes) = (16, geometry.totalBytes / 3) }
             change(&settings)
             members.append(
-                try Member(
-                    settings, endpoint: Endpoint(wire: wire, replica: id, incarnation: 1), snapshotBytes: snapshotBytes)
+                try SwitchedMember(
+                    settings, endpoint: Endpoint(wire: wire, replica: id, incarnation: 1), geometry: geometry,
+                    snapshotBytes: snapshotBytes)
             )
             wake(id.index, at: 0)
         }
@@ -85,6 +73,10 @@ package final class SwitchedCluster {
                 if wire.arrive(event.index, at: members[id].endpoint) {
                     wake(id, at: queue.now + 2_000 + random.below(4_000))
                 }
+            case .disk:
+                if members[id].disk!.finish(event.index, incarnation: Int(event.incarnation)) {
+                    wake(id, at: queue.now + 2_000)
+                }
             case .turn where members[id].wakeAt == queue.now:
                 turn(id)
                 if isDone() { return true }
@@ -100,10 +92,10 @@ package final class SwitchedCluster {
     }
     private func turn(_ id: Int) {
         let (member, now) = (members[id], Self.uptime + queue.now)
-        member.wakeAt = .max
+        (member.wakeAt, member.load.now) = (.max, now)
         member.endpoint.port!.beginTurn(now: now)
-        let due = min(member.engine.turn(now: now, wallClock: 1 << 50 + now / 1_000), member.endpoint.port!.dueAt)
-        if let fault = member.engine.failure?.description ?? wire.referee.violation?.sentence {
+        let due = min(member.engine.turn(now: now), member.endpoint.port!.dueAt)
+        if let fault = wire.referee.violation?.sentence {
             preconditionFailure(fault)
         }
         wake(id, at: max(due, now + 1_000) - Self.uptime)
@@ -127,6 +119,17 @@ package final class SwitchedCluster {
             wake(id, at: queue.now)
         }
     }
+    /// From now on commands come at this rate, whether or not the earlier ones are answered.
+    package func offer(at id: Int, commandsPerSecond rate: Double, bytes: Int) {
+        members[id].load.arrivals = rate > 0 ? (Self.uptime + queue.now, UInt64(1e9 / rate)) : (.max, 1)
+        members[id].load.payloadBytes = bytes
+        wake(id, at: queue.now)
+    }
+
+    package func limitSnapshots(toBytesPerSecond rate: Double) {
+        for member in members { member.load.snapshotBytesPerSecond = rate }
+    }
+    package func setDisk(of id: Int, isFull: Bool) { members[id].disk!.lacksRoom = isFull }
     package func subscribe(at id: Int) { members[id].load.hasSubscribers = true }
 
     /// Loses the datagrams for which `rule` holds. It gets the kind, the sender and the receiver. All packets of batches count as fragments.
@@ -148,6 +151,19 @@ package final class SwitchedCluster {
         submit(at: [origin], batches: 1, payloadBytes: payloadBytes)
         return run(seconds: 1) { answeredBytes > before } ? queue.now - start : nil
     }
+    /// Of the offered commands since the last call.
+    package func takeLatencies() -> Latencies {
+        let all = members.flatMap { exchange(&$0.load.latencies, with: []) + [$0.load.waitedNanoseconds] }.sorted()
+        return Latencies(median: all[all.count / 2], p99: all[all.count * 99 / 100], longest: all[all.count - 1])
+    }
+
+    /// Runs on, and returns the latencies of that time.
+    package func latencies(seconds: Double) -> Latencies {
+        _ = takeLatencies()
+        run(seconds: seconds)
+        return takeLatencies()
+    }
+
     private var answeredBytes: Int { members.reduce(0) { $0 + $1.load.answeredBytes } }
     package var areStatesEqual: Bool { members.allSatisfy { $0.load.stateDigest == members[0].load.stateDigest } }
     package func counters(of id: Int) -> EngineCounters { members[id].engine.counters }
@@ -155,10 +171,7 @@ package final class SwitchedCluster {
         members.reduce(0) { $0 + counter($1.engine.counters) }
     }
     package func changes(at id: Int) -> [PathChange] { members[id].endpoint.port!.changes }
-    package func report(of id: Int) -> ReplicaReport {
-        var report = ReplicaReport(members: members.count)
-        let unicast = members[id].engine.network.unicastMembers
-        members[id].engine.report(unicastMembers: unicast, into: &report)
-        return report
-    }
+    package func report(of id: Int) -> ReplicaReport { members[id].engine.report() }
+    package func highestVoted(of id: Int) -> UInt64 { members[id].engine.highestVoted }
+    package func notices(of id: Int) -> [String] { members[id].engine.notices }
 }

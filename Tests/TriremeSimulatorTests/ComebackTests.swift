@@ -1,0 +1,217 @@
+// Troubles that pass while the load goes on, with the production engine and transport on a simulated switch. All times are virtual.
+import Testing
+import TriremeCore
+import TriremeSimulator
+
+@Suite struct ComebackTests {
+    /// The sequencer stays among the first two members, and the last member has the trouble.
+    private func cluster(
+        megabits: [Double] = [1_000, 1_000, 1_000], logMebibytes: Int? = nil, stateBytes: Int = 0,
+        roundTripMilliseconds: UInt64 = 0
+    ) throws -> SwitchedCluster {
+        let cluster = try SwitchedCluster(
+            PacketSwitch(megabits: megabits, queueBytes: 1_000_000), snapshotBytes: stateBytes,
+            logMebibytes: logMebibytes
+        ) {
+            $0.core.sequencerPolicy = .among(MemberSet([0, 1]))
+        }
+        cluster.move(megabits.count - 1, awayByNanoseconds: roundTripMilliseconds * 500_000)
+        cluster.run(seconds: 3.5)
+        return cluster
+    }
+
+    private func cutOff(_ id: Int, of cluster: SwitchedCluster, seconds: Double) {
+        cluster.drop { _, from, to in from == id || to == id }
+        cluster.run(seconds: seconds)
+        cluster.drop(where: nil)
+    }
+
+    /// The seconds until a member votes for a slot that was not yet decided 150 ms before.
+    private func secondsUntilVote(of id: Int, _ cluster: SwitchedCluster, limit: Double) -> Double {
+        for step in 1...Int(limit / 0.15) {
+            let decided = cluster.report(of: 0).commitIndex
+            cluster.run(seconds: 0.15)
+            if cluster.highestVoted(of: id) > decided, cluster.report(of: id).executedSlot > decided {
+                return Double(step) * 0.15
+            }
+        }
+        return .infinity
+    }
+
+    private func settle(_ cluster: SwitchedCluster) {
+        for id in 0...1 { cluster.offer(at: id, commandsPerSecond: 0, bytes: 1) }
+        cluster.run(seconds: 2)
+        #expect(cluster.areStatesEqual)
+    }
+
+    @Test(arguments: [64, nil]) func aDistantMemberVotesAgainUnderLoad(logMebibytes: Int?) throws {
+        try distantMemberReturns(
+            logMebibytes: logMebibytes, rate: 1_000, awaySeconds: 1, snapshots: logMebibytes == nil ? 1 : 0)
+    }
+
+    @Test(arguments: [256, nil]) func aDistantMemberVotesAgainAtFullSize(logMebibytes: Int?) throws {
+        try distantMemberReturns(logMebibytes: logMebibytes, rate: 5_000, awaySeconds: 10, snapshots: 1)
+    }
+
+    private func distantMemberReturns(logMebibytes: Int?, rate: Double, awaySeconds: Double, snapshots: UInt64) throws {
+        let cluster = try cluster(logMebibytes: logMebibytes, roundTripMilliseconds: 160)
+        cluster.offer(at: 0, commandsPerSecond: rate, bytes: 128)
+        let usual = cluster.latencies(seconds: 1)
+        cutOff(2, of: cluster, seconds: awaySeconds)
+        let seconds = secondsUntilVote(of: 2, cluster, limit: 5)
+        print(
+            "DBG distant", seconds, usual, cluster.takeLatencies(), cluster.sum(\.streamBytesSent),
+            cluster.sum(\.ownBatches))
+        #expect(seconds <= 5)
+        #expect(cluster.counters(of: 2).snapshotsInstalled == snapshots)
+        cluster.run(seconds: 1)
+        let streamed = cluster.sum(\.streamBytesSent)
+        #expect(cluster.latencies(seconds: 0.5).p99 <= 2 * usual.p99)
+        #expect(cluster.sum(\.streamBytesSent) == streamed, "the stream has ended")
+        cutOff(1, of: cluster, seconds: 2)
+        #expect(cluster.takeLatencies().longest < 1_000_000_000, "the distant member stands in for a near one")
+        settle(cluster)
+    }
+
+    /// The donors still name the slot as one that they give, but their indexes have forgotten its batches.
+    @Test func aStreamThatBringsNoBatchGivesWayToASnapshot() throws {
+        let cluster = try SwitchedCluster(
+            PacketSwitch(megabits: [1_000, 1_000, 1_000], queueBytes: 1_000_000), logMebibytes: 32
+        ) { $0.batchIndexCapacity = 256 }
+        cluster.drop { _, from, to in from == 2 || to == 2 }
+        cluster.run(seconds: 0.5)
+        for id in 0...1 {
+            cluster.submit(at: [0], batches: id == 0 ? 170 : 90, payloadBytes: 8)
+            cluster.run(seconds: 0.2)
+        }
+        print("DBG stale", cluster.counters(of: 0).snapshots, cluster.counters(of: 1).snapshots)
+        cluster.drop(where: nil)
+        settle(cluster)
+        print("DBG stale", cluster.sum(\.streamBytesSent), cluster.counters(of: 2).snapshotsInstalled)
+    }
+
+    @Test func aMemberCatchesUpOnALinkThatTheLoadNearlyFills() throws {
+        let cluster = try cluster(megabits: [1_000, 1_000, 50], logMebibytes: 128)
+        cluster.offer(at: 0, commandsPerSecond: 100, bytes: 40_000)
+        cutOff(2, of: cluster, seconds: 3)
+        let seconds = secondsUntilVote(of: 2, cluster, limit: 30)
+        print("DBG nearly", seconds, cluster.takeLatencies())
+        #expect(seconds <= 12)
+        settle(cluster)
+    }
+
+    @Test func aTransferEndsAlthoughTheLogIsSmall() throws { try transferEnds(members: 3, awaySeconds: 2, speed: 8) }
+
+    @Test(arguments: [3, 5], [20.0, 21, 22, 23]) func aTransferEndsAtFullSize(members: Int, awaySeconds: Double) throws
+    {
+        try transferEnds(members: members, awaySeconds: awaySeconds, speed: 1)
+    }
+
+    /// The load fills the log several times while the link carries the state.
+    private func transferEnds(members: Int, awaySeconds: Double, speed: Double) throws {
+        let last = members - 1
+        let cluster = try cluster(
+            megabits: Array(repeating: 1_000, count: last) + [(members == 3 ? 8 : 12) * speed], logMebibytes: 8,
+            stateBytes: 24_000_000)
+        cluster.offer(at: 0, commandsPerSecond: 29 * speed, bytes: 32)
+        cluster.offer(at: 1, commandsPerSecond: 31 * speed, bytes: 32)
+        let usual = cluster.latencies(seconds: 3 / speed)
+        cutOff(last, of: cluster, seconds: awaySeconds)
+        let seconds = secondsUntilVote(of: last, cluster, limit: 60 / speed)
+        let during = cluster.takeLatencies()
+        print(
+            "DBG small", members, seconds, during, cluster.sum(\.snapshotBytesSent), cluster.notices(of: 0),
+            cluster.notices(of: last))
+        #expect(seconds <= 60 / speed && during.longest < 1_200_000_000)
+        // The first snapshot may have little log left.
+        #expect(cluster.sum(\.snapshotBytesSent) < 40_000_000)
+        cluster.run(seconds: 5)
+        #expect(cluster.latencies(seconds: 3 / speed).median <= 2 * usual.median)
+        settle(cluster)
+    }
+
+    @Test func aDistantMemberFetchesASnapshotOnceDespiteLoss() throws {
+        let cluster = try cluster(logMebibytes: 8, stateBytes: 20_000_000, roundTripMilliseconds: 80)
+        cluster.submit(at: [0], batches: 200)
+        cutOff(2, of: cluster, seconds: 2)
+        var random = CoreRandom(seed: 1)
+        cluster.drop { _, _, to in to == 2 && random.below(100) == 0 }
+        #expect(cluster.run(seconds: 15) { cluster.counters(of: 2).snapshotsInstalled > 0 })
+        #expect(cluster.sum(\.snapshotBytesSent) < 22_000_000)
+    }
+
+    @Test func aMemberThatCannotCarryTheLoadSlowsNoWrites() throws {
+        let cluster = try cluster(megabits: [1_000, 1_000, 8], logMebibytes: 32, stateBytes: 10_000_000)
+        cluster.offer(at: 0, commandsPerSecond: 100, bytes: 40_000)
+        cutOff(2, of: cluster, seconds: 10)
+        cluster.run(seconds: 3)
+        #expect(cluster.latencies(seconds: 15).p99 < 20_000_000)
+    }
+
+    @Test func lossOnTheWayToADistantMemberCostsTheNearOnesNothing() throws {
+        let cluster = try cluster(roundTripMilliseconds: 70)
+        cluster.offer(at: 0, commandsPerSecond: 1_000, bytes: 128)
+        let usual = cluster.latencies(seconds: 1)
+        var random = CoreRandom(seed: 1)
+        cluster.drop { _, _, to in to == 2 && random.below(1_000) == 0 }
+        #expect(cluster.latencies(seconds: 4).p99 <= 2 * usual.p99)
+        #expect(secondsUntilVote(of: 2, cluster, limit: 2) <= 2)
+        print("DBG loss", cluster.sum(\.snapshotsInstalled), cluster.sum(\.streamBytesSent))
+        settle(cluster)
+    }
+
+    @Test func aBadCableCostsTheOthersNothing() throws {
+        let cluster = try cluster()
+        cluster.offer(at: 0, commandsPerSecond: 500, bytes: 10_000)
+        let usual = cluster.latencies(seconds: 1)
+        var random = CoreRandom(seed: 1)
+        cluster.drop { _, _, to in to == 2 && random.below(5) == 0 }
+        #expect(cluster.latencies(seconds: 2).longest < 150_000_000)
+        let lossy = cluster.latencies(seconds: 12)
+        print("DBG cable", usual, lossy, cluster.sum(\.snapshotsInstalled), cluster.sum(\.streamBytesSent))
+        #expect(lossy.p99 <= 2 * usual.p99 && lossy.longest < 20_000_000)
+        #expect(cluster.report(of: 0).members[2].isSlow)
+        cluster.drop(where: nil)
+        cluster.run(seconds: 3)
+        #expect(!cluster.report(of: 0).members[2].isSlow)
+        settle(cluster)
+    }
+
+    @Test(arguments: [(5, 25), (1, 20), (20, 40)] as [(UInt64, UInt64)]) func aLongerRouteIsNotTakenForAQueue(
+        before: UInt64, after: UInt64
+    ) throws {
+        let cluster = try cluster()
+        cluster.wire.conditions.delayNanoseconds = before * 1_000_000
+        cluster.run(seconds: 5)
+        cluster.offer(at: 0, commandsPerSecond: 500, bytes: 10_000)
+        cluster.run(seconds: 2.3)
+        cluster.wire.conditions.delayNanoseconds = after * 1_000_000
+        let found = cluster.latencies(seconds: 4)
+        print("DBG route", after, found)
+        #expect(found.longest < 9 * after * 1_000_000)
+    }
+
+    @Test func aSlowSnapshotSlowsTheWritesAndStopsNone() throws {
+        let cluster = try cluster(logMebibytes: 16, stateBytes: 40 << 20)
+        cluster.limitSnapshots(toBytesPerSecond: 4e6)
+        cluster.offer(at: 0, commandsPerSecond: 80, bytes: 50_000)
+        // The first snapshot shows the size of the state.
+        cluster.run(seconds: 30) { cluster.counters(of: 0).snapshots > 0 }
+        for second in 0..<35 { #expect(cluster.megabits(seconds: 1) > 0, "in second \(second)") }
+        cluster.limitSnapshots(toBytesPerSecond: .infinity)
+        cluster.offer(at: 0, commandsPerSecond: 100, bytes: 100)
+        cluster.run(seconds: 5)
+        #expect(cluster.latencies(seconds: 1).median < 2_000_000, "batches no longer wait to be filled")
+    }
+
+    @Test func fullDisksAreNotBlamedOnTheSoundMember() throws {
+        let cluster = try cluster(logMebibytes: 8)
+        for id in 1...2 { cluster.setDisk(of: id, isFull: true) }
+        cluster.offer(at: 0, commandsPerSecond: 200, bytes: 50_000)
+        cluster.run(seconds: 4)
+        for id in 0..<3 { #expect(cluster.report(of: id).members.map(\.fault) == [.none, .fullLog, .fullLog]) }
+        for id in 1...2 { cluster.setDisk(of: id, isFull: false) }
+        cluster.run(seconds: 4)
+        #expect(cluster.report(of: 0).members.allSatisfy { $0.fault == .none })
+    }
+}
