@@ -4,7 +4,7 @@ import TriremeRequests
 
 /// Two words of a port, for its commands or for its reads.
 struct FlightTimer {
-    /// The client writes the number after the round's last request here. The reactor writes the time into the next word.
+    /// The client writes the first number that is not timed here. The reactor writes the time into the next word.
     private let words: UnsafeMutablePointer<UInt64>
 
     init(at memory: UnsafeMutableRawPointer) { words = memory.assumingMemoryBound(to: UInt64.self) }
@@ -16,15 +16,21 @@ struct FlightTimer {
 
     // MARK: The client's thread
 
-    @inline(never) func begin(_ limit: inout FlightLimit, inFlight: Int, nextNumber: UInt64) {
-        trm_store_relaxed_u64(words, nextNumber)
+    /// One poll may bring later requests' replies too. They count in the round, so their time has to count as well. But a program's own thread
+    /// may have submitted those much later, and that must not set a limit.
+    ///
+    /// - Parameter nextNumber: `nil` for a client that takes its outcomes at once.
+    @inline(never) func begin(_ limit: inout FlightLimit, inFlight: Int, nextNumber: UInt64?) {
         limit.begin(inFlight: inFlight, now: trm_monotonic_nanoseconds())
+        trm_store_relaxed_u64(words, limit.count == .max ? nextNumber ?? .max : .max)
     }
 
-    func note(outcomes: Int, tookAll: Bool, in limit: inout FlightLimit, inFlight: Int, nextNumber: UInt64) {
+    func note(outcomes: Int, tookAll: Bool, in limit: inout FlightLimit, inFlight: Int) {
         guard limit.isTiming else { return }
         limit.note(outcomes: outcomes, at: tookAll ? trm_load_relaxed_u64(words + 1) : nil)
+        guard !limit.isTiming else { return }
+        trm_store_relaxed_u64(words, 0)
         // Beyond the limit, no submission begins the next round.
-        if !limit.isTiming, inFlight >= limit.count { begin(&limit, inFlight: inFlight, nextNumber: nextNumber) }
+        if inFlight >= limit.count { begin(&limit, inFlight: inFlight, nextNumber: nil) }
     }
 }

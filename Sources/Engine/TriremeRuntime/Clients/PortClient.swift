@@ -49,10 +49,13 @@ public struct PortClient {
     /// A request that has less time left would probably get its reply too late.
     package var neededNanoseconds: UInt64 { max(commandLimit.neededNanoseconds, readLimit.neededNanoseconds) }
 
+    /// Only the client of a program's own thread has this order of reads.
+    private var mayPollLate: Bool { port.reads.precedes == .ownCommands }
+
     @inline(__always) private mutating func noteSubmitted(_ tag: UInt64, count: Int) {
         tags.append(tag, count: count)
         guard tags.count >= commandLimit.beginsAt else { return }
-        port.commandTimer.begin(&commandLimit, inFlight: tags.count, nextNumber: tags.nextNumber)
+        port.commandTimer.begin(&commandLimit, inFlight: tags.count, nextNumber: mayPollLate ? tags.nextNumber : nil)
     }
 
     /// Copies a command. One that no batch holds travels in pieces. Returns why it was not taken; else its tag comes back with its outcome.
@@ -181,7 +184,8 @@ public struct PortClient {
         }
         readTags.append(tag, count: 1)
         if readTags.count >= readLimit.beginsAt {
-            port.readTimer.begin(&readLimit, inFlight: readTags.count, nextNumber: readTags.nextNumber)
+            port.readTimer.begin(
+                &readLimit, inFlight: readTags.count, nextNumber: mayPollLate ? readTags.nextNumber : nil)
         }
         if maySleep { port.wake() }
         return nil
@@ -268,10 +272,9 @@ public struct PortClient {
         guard commandLimit.isTiming || readLimit.isTiming else { return count }
         let (commands, tookAll): (Int, Bool) = (commandsBefore - tags.count, !port.hasReplies)
         port.commandTimer.note(
-            outcomes: commands, tookAll: tookAll, in: &commandLimit, inFlight: tags.count, nextNumber: tags.nextNumber)
+            outcomes: commands, tookAll: tookAll, in: &commandLimit, inFlight: tags.count)
         port.readTimer.note(
-            outcomes: count - commands, tookAll: tookAll, in: &readLimit, inFlight: readTags.count,
-            nextNumber: readTags.nextNumber)
+            outcomes: count - commands, tookAll: tookAll, in: &readLimit, inFlight: readTags.count)
         return count
     }
     @inlinable @inline(__always)
