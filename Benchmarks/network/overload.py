@@ -146,7 +146,8 @@ class Clients:
         start, first = time.monotonic(), len(self.requests)
         for number in range(round(rate * seconds)):
             self.requests.append(asyncio.create_task(self.request()))
-            await asyncio.sleep(start + (number + 1) / rate - time.monotonic())
+            if (early := start + (number + 1) / rate - time.monotonic()) > 0:
+                await asyncio.sleep(early)
         return self.requests[first:]
 
     async def capacity(self, seconds: float) -> float:
@@ -177,9 +178,10 @@ async def measure(name: str, hosts: Hosts, seconds: float) -> bool:
 
     await clients.offer(2 * capacity, SETTLING_SECONDS)
     clients.attempts.clear()
+    start = time.monotonic()
     await clients.offer(2 * capacity, seconds)
-    answered, refused, late = (clients.attempts[outcome] / seconds for outcome in ("answered", "refused", "late"))
     end = time.monotonic()
+    answered, refused, late = (clients.attempts[outcome] / (end - start) for outcome in ("answered", "refused", "late"))
     is_told = await asyncio.to_thread(hosts.says_overload) and "overload: " in hosts.log(0)
     await asyncio.to_thread(wait_for, "the end of the overload", lambda: not hosts.says_overload())
     told = f"{time.monotonic() - end:.0f} s" if is_told else "never warns"
