@@ -117,6 +117,7 @@ class RemotePort:
 class Clients:
     def __init__(self, port: RedisPort | RemotePort) -> None:
         self.port = port
+        self.lag_seconds: float = 0
         self.pool: list[Stream] = []
         self.attempts: collections.Counter[str] = collections.Counter()
         self.requests: list[asyncio.Task[bool]] = []
@@ -148,6 +149,7 @@ class Clients:
             self.requests.append(asyncio.create_task(self.request()))
             if (early := start + (number + 1) / rate - time.monotonic()) > 0:
                 await asyncio.sleep(early)
+            self.lag_seconds = max(self.lag_seconds, -early)
         return self.requests[first:]
 
     async def capacity(self, seconds: float) -> float:
@@ -187,6 +189,9 @@ async def measure(name: str, hosts: Hosts, seconds: float) -> bool:
     told = f"{time.monotonic() - end:.0f} s" if is_told else "never warns"
 
     print(f"| {name} | {capacity:.0f} | {recovered:.0%} | {answered / capacity:.2f} | {refused:.0f} | {late:.0f} | {told} |", flush=True)
+    if clients.lag_seconds > TIMEOUT_SECONDS / 4:
+        print(f"bench-overload: the clients of {name} lacked CPU time, and ran up to {clients.lag_seconds:.1f} s late: use an idle machine, or lower --megabits",
+              file=sys.stderr)
     return answered >= 0.8 * capacity and recovered >= 0.95 and is_told
 
 
