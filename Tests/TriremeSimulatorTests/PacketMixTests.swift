@@ -18,10 +18,9 @@ import TriremeSimulator
     }
 
     @Test func aRunWithPacketsRepeatsLostOnesAndIsTheSameTwice() throws {
-        let scenario = try #require(
-            (201...400).lazy.map(Mix.standard.scenario(seed:)).first {
-                $0.sendsPackets && $0.recovery == nil && $0.members == 3 && $0.links.lossPerMillion > 1_000
-            })
+        let drawn = (UInt64(201)...400).map { Mix.standard.scenario(seed: $0) }
+        let lossy = drawn.filter(\.sendsPackets).filter { $0.links.lossPerMillion > 1_000 }
+        let scenario = try #require(lossy.filter { $0.members == 3 }.first { $0.recovery == nil })
         let runs = (0..<2).map { _ in scenario.run(factory: EngineParticipant.maker()) }
         #expect(runs[0].violation == nil && runs[0].situations.repeatedPackets > 0)
         #expect(runs[0].traceHash == runs[1].traceHash)
