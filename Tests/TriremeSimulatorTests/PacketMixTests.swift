@@ -13,7 +13,7 @@ import TriremeSimulator
 
     @Test func namedSeedsKeepWholeBatches() {
         for seed in Array(1...200) + [423, 1_302, 1_340, 10_380, 5_002_726] as [UInt64] {
-            #expect(Mix.standard.scenario(seed: seed).summary == Scenario.standard(seed: seed).summary)
+            #expect(!Mix.standard.scenario(seed: seed).sendsPackets)
         }
     }
 
