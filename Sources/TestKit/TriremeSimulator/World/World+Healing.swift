@@ -82,6 +82,11 @@ extension World {
     func settleUnderLoad(_ plan: RecoveryPlan) {
         while phase != .settling || asked != .all { guard step() else { return } }
         schedulePhase(after: .max / 4)
+        // A clock of another speed is a fault too: for as long as it lasts, batches wait for wrong due times (PROTOCOL §7).
+        for node in nodes {
+            node.changeRate(1_024, at: queue.now)
+            wake(node, after: 0)
+        }
         var judge = RecoveryJudge(plan, in: self)
         judge.judgeHealing()
         schedulePhase(after: 0)
