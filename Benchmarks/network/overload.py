@@ -28,7 +28,7 @@ SETTLING_SECONDS = 5
 IN_FLIGHT_BYTES = 700_000
 RESP_PORT, CLIENT_PORT = 6379, 7000
 # Kinds of docs/reference/client-protocol.md.
-COMMANDS, HELLO_TO_CLUSTER, HELLO_FOR_MAP, WELCOME, REPLIES, FAILURE, MAP = 2, 9, 10, 16, 19, 20, 25
+COMMANDS, HELLO_TO_CLUSTER, HELLO_FOR_MAP, WELCOME, REPLIES, GOODBYE, MAP = 2, 9, 10, 16, 19, 24, 25
 Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
@@ -99,7 +99,7 @@ class RemotePort:
 
     async def greet(self, kind: int, cluster: bytes) -> tuple[Stream, bytes]:
         reader, writer = await asyncio.open_connection(address(0), CLIENT_PORT + 1)
-        writer.write(b"TRIREME\6" + message(kind, struct.pack("<III", 0, 0, 1000) + cluster))
+        writer.write(b"TRIREME\7" + message(kind, struct.pack("<III", 0, 0, 1000) + cluster))
         await reader.readexactly(8)
         return (reader, writer), (await next_message(reader, WELCOME, MAP))[1]
 
@@ -111,7 +111,7 @@ class RemotePort:
         return (await self.greet(HELLO_TO_CLUSTER, self.shard))[0]
 
     async def is_answered(self, reader: asyncio.StreamReader) -> bool:
-        return (await next_message(reader, REPLIES, FAILURE))[0] == REPLIES
+        return (await next_message(reader, REPLIES, GOODBYE))[0] == REPLIES
 
 
 class Clients:
@@ -130,8 +130,9 @@ class Clients:
                 unless_replied.callback(writer.close)
                 writer.write(self.port.request)
                 outcome = "answered" if await self.port.is_answered(reader) else "refused"
-            unless_replied.pop_all()
-            self.pool.append((reader, writer))
+            if outcome == "answered" or isinstance(self.port, RedisPort):
+                unless_replied.pop_all()
+                self.pool.append((reader, writer))
         self.attempts[outcome] += 1
         return outcome == "answered"
 

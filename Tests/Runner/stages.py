@@ -11,7 +11,7 @@ ENGINE_PARTS = r"^Trireme(Runtime|Storage|Transport)Tests\."
 ENGINE_TARGETS = "Core Simulator Runtime Storage Transport"
 SMALL = "--traits Bench --scratch-path .build/bench"
 # Many fixed seeds of one mix. The regular stages keep the seeds that once failed, and ten of each mix.
-SWEEPS = "SeedsEndWell|distantSeeds|discordantSeeds|CircumstanceTests/eachIsMet|faultsMeetReplicasAtRest|LinkSetsOf|aRemovedMemberRunsBeside"
+SWEEPS = "SeedsEndWell|distantSeeds|discordantSeeds|CircumstanceTests/eachIsMet|faultsMeetReplicasAtRest|LinkSetsOf|aRemovedMemberRunsBeside|AtFullSize"
 FOLLOWED = ".build/release/trireme simulate --steps --mix all --seeds {seeds} | Tests/Proof/accept.py"
 # Correct runs that are hard for the checker: a late answer of an ended epoch, a read through two epochs, a vote after a repair.
 ONCE_REFUSED = " ".join(f".build/release/trireme {run} --steps;" for run in (
@@ -50,7 +50,7 @@ SHIM = Stage("shim", "make shim-plain", Load.ALONE, groups="engine")
 # To end within 15 minutes, it also leaves out the explorer's, and the simulator's longest suites.
 ENGINE_ALONE: list[Stage] = [
     SHIM,
-    *engine_suites(".build/bench/release", SMALL, ENGINE_TARGETS, skip=f"{SWEEPS}|MixTests|SearchTests|SwitchTests"),
+    *engine_suites(".build/bench/release", SMALL, ENGINE_TARGETS, skip=f"{SWEEPS}|MixTests|SearchTests|SwitchTests|ComebackTests"),
     Stage("build", f"Tools/build 'the benchmark' --product trireme-bench {SMALL}", Load.COMPUTES, ("build-engine",), timeout_seconds=HOUR),
     small_cluster(".build/bench/release"),
 ]

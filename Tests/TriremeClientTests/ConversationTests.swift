@@ -330,6 +330,27 @@ private final class World {
                     ? [0: .reply, 3: .refused] : [0: .reply, 1: .unknown, 2: .unknown, 3: .unknown]))
     }
 
+    @Test(arguments: [false, true]) func anOverloadRefusesAllCommandsOrNone(isAfterFailover: Bool) throws {
+        let world = World(seed: 0)
+        for tag in 0..<3 as Range<UInt64> {
+            world.submitted.append(withUnsafeBytes(of: tag, Array.init))
+            _ = try withUnsafeBytes(of: tag) {
+                try world.conversation.add($0, count: 1, RequestTerms(deadline: nil), tag: tag)
+            }
+            while world.results[0] == nil { try world.exchangeAll() }
+            guard tag == 1 else { continue }
+            _ = world.conversation.write(to: StreamBuffer(), now: world.now, clock: ReplicaClock())
+            if isAfterFailover { world.conversation.disconnect(at: world.now) }
+        }
+        world.conversation.noteUntaken()
+        world.conversation.disconnect(at: world.now)
+        #expect(world.conversation.refuseUntaken(TriremeError(.overloaded, "")) != isAfterFailover)
+        for _ in 0..<4 { try world.exchangeAll() }
+        #expect(
+            world.results
+                == (isAfterFailover ? [0: .reply, 1: .reply, 2: .reply] : [0: .reply, 1: .refused, 2: .refused]))
+    }
+
     @Test func sessionsThatExpireAtOnceEndInTheTimeout() throws {
         let world = World(seed: 0)
         _ = try [UInt8](repeating: 0, count: 8).withUnsafeBytes {

@@ -10,7 +10,13 @@ package struct FlightLimit: Sendable {
     /// The limit is lifted after so many target times without a round.
     private static var targetsUntilLifted: UInt64 { 4 }
 
-    private let target: UInt64
+    /// Distance alone makes no round longer than this.
+    private static var distanceNanosecondsMaximum: UInt64 { 1_000_000_000 }
+
+    private let wanted: UInt64
+    /// Of the rounds with the fewest requests. No limit makes a round shorter.
+    private var shortest: UInt64?
+    private var target: UInt64 { max(wanted, min(2 * (shortest ?? 0), Self.distanceNanosecondsMaximum)) }
     private var round: (since: UInt64, awaited: Int, answered: Int) = (0, 0, 0)
     private var endedAt: UInt64 = 0
     /// Of the last rounds, newest first.
@@ -24,15 +30,16 @@ package struct FlightLimit: Sendable {
 
     /// - Parameter targetNanoseconds: 0 never limits.
     package init(targetNanoseconds: UInt64) {
-        (target, beginsAt) = (targetNanoseconds, targetNanoseconds == 0 ? .max : Self.least)
+        (wanted, beginsAt) = (targetNanoseconds, targetNanoseconds == 0 ? .max : Self.least)
     }
 
     /// A request that has less time left would probably get its reply too late. One slow round does not count, since a pause explains it.
     package var neededNanoseconds: UInt64 {
-        min(2 * min(max(durations.0, durations.1), max(durations.2, durations.3)), target + target / 2)
+        let usual: UInt64 = min(max(durations.0, durations.1), max(durations.2, durations.3))
+        return min(count == .max ? usual + usual / 4 : 2 * usual, target + target / 2)
     }
 
-    package mutating func lift() { self = FlightLimit(targetNanoseconds: target) }
+    package mutating func lift() { self = FlightLimit(targetNanoseconds: wanted) }
 
     package mutating func begin(inFlight: Int, now: UInt64) {
         precondition(inFlight >= beginsAt, "a round began out of turn")
@@ -46,12 +53,16 @@ package struct FlightLimit: Sendable {
         round.answered += outcomes
         guard let time, round.answered > 0 else { return }
         let duration: UInt64 = max(time, round.since + 1) - round.since
-        guard duration > target || round.answered >= round.awaited else { return }
+        let isSmallest: Bool = round.awaited == Self.least
+        guard round.answered >= round.awaited || (duration > target && !(isSmallest && count == Self.least)) else {
+            return
+        }
+        if round.answered >= round.awaited, isSmallest || shortest != nil { shortest = min(shortest ?? .max, duration) }
         let fitting: Int = Int(min(Double(round.answered) * Double(target) / Double(duration), 1e9))
         if duration > target {
             count = max(Self.least, min(count, fitting))
-        } else if fitting > count {
-            count = min(fitting, 2 * count)
+        } else if fitting >= count {
+            count = min(fitting + 1, 2 * count)
         }
         durations = (duration, durations.0, durations.1, durations.2)
         (endedAt, isTiming, beginsAt) = (round.since + duration, false, Self.least)

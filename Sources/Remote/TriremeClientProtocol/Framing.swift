@@ -3,7 +3,9 @@ import TriremeConfiguration
 import TriremeRequests
 
 package enum ClientProtocol {
-    package static let version: UInt8 = 6
+    package static let version: UInt8 = 7
+    /// From this version on a goodbye may say that the replica is overloaded.
+    package static let overloadVersion: UInt8 = 7
     /// From this version on a host serves registers, and its map names its home shard.
     package static let sitesVersion: UInt8 = 6
     /// From this version on a client may make, advance and release holds.

@@ -64,12 +64,6 @@ package final class SocketStream {
         shrink()
     }
 
-    /// Whether bytes wait in the socket. It costs a system call.
-    package var isReadable: Bool {
-        var byte: UInt8 = 0
-        return recv(descriptor, &byte, 1, Int32(MSG_PEEK)) > 0
-    }
-
     /// Reads once, and returns whether there were bytes. It may move what was taken from ``input``.
     package func receive() throws(End) -> Bool {
         let room = input.reserve(readBytes)

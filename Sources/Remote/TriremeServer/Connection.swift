@@ -47,9 +47,7 @@ final class Connection {
     /// That message waits for room, so nothing more is read.
     var isHeld: Bool = false
     /// Set while that message waits although its queue has nothing in flight. Other connections have all the room then.
-    @exclusivity(unchecked) var starved: (queue: RequestQueue, since: UInt64)?
-    /// An overload refuses this queue's requests, until those that have arrived are used up.
-    @exclusivity(unchecked) var refusedQueue: RequestQueue?
+    @exclusivity(unchecked) var starvedSince: UInt64?
     /// Its share of the memory for large messages.
     var largeBytes: Int = 0
     @exclusivity(unchecked) private var window: ReplyWindow
@@ -94,7 +92,7 @@ final class Connection {
         feeds.take()?.unsubscribeAll()
         holdChange.take()?.cancel()
         uncheckedAt.take()?.count(uncheckedClients: -1)
-        (isHeld, starved) = (false, nil)
+        (isHeld, starvedSince) = (false, nil)
     }
     func admit(_ caller: Caller) {
         self.caller = caller

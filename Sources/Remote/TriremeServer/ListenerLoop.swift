@@ -269,10 +269,7 @@ final class ListenerLoop: @unchecked Sendable {
             } else if let requests = served?.requests {
                 try read(from: connection) { (message) throws(Malformed) in try requests.take(message, from: connection)
                 }
-                // What is still in the socket has waited too.
-                if connection.refusedQueue != nil, stream.input.isEmpty, !stream.isReadable {
-                    connection.refusedQueue = nil
-                }
+
             } else if let registers = signpost?.registers {
                 try read(from: connection) { (message) throws(Malformed) in
                     try registers.take(message, from: connection, mailbox)
@@ -305,7 +302,7 @@ final class ListenerLoop: @unchecked Sendable {
         outputBytes += unsent - exchange(&connection.countedOutput, with: unsent)
         let reads = !connection.isHeld && connection.stage != .checking
         // The reads of a held connection must be withdrawn as soon as its client leaves. Nor should it stay in the queue for room.
-        let watchesEnd: Bool = connection.hasReadsInFlight || connection.starved != nil
+        let watchesEnd: Bool = connection.hasReadsInFlight || connection.starvedSince != nil
         let input = reads ? EPOLLIN.rawValue : watchesEnd ? EPOLLRDHUP.rawValue : 0
         let events = input | (stream.isBlocked ? EPOLLOUT.rawValue : 0)
         if exchange(&connection.events, with: events) != events {

@@ -7,10 +7,8 @@ import TriremeRuntime
 final class Requests {
     private static let readOnly: TriremeError = TriremeError(
         .notPermitted, "this user may only read, and a command needs the permission write: ask for a user that has it")
-    private static let overloaded: TriremeError = TriremeError(
-        .overloaded,
-        "the request was not executed, since the replica is overloaded and had no room for it in time: retry after a pause, or lower the load"
-    )
+    private static let overloadWords: String =
+        "the replica is overloaded, and had no room for the request in time: retry after a pause, or lower the load"
 
     /// After that the client asks another replica.
     private static var holdTimeout: Duration { .seconds(5) }
@@ -41,14 +39,19 @@ final class Requests {
         for reader in readers where takesAnswers { reader.deliver(body) }
     }
 
-    /// Returns the connections that have waited too long. Their requests are refused when they are served next.
+    /// Dismisses the connections that have waited too long, and returns them. Nothing that follows a refused request is executed.
     func shed(among connections: some Sequence<Connection>, now: UInt64) -> [Connection] {
-        let starved: [Connection] = connections.filter { $0.starved != nil }
-        return shedder.review(waitingSince: starved.compactMap { $0.starved?.since }, now: now).map { place in
-            let queue: RequestQueue? = starved[place].starved.take()?.queue
-            starved[place].refusedQueue = queue
-            return starved[place]
+        let starved: [Connection] = connections.filter { $0.starvedSince != nil && $0.hasAnsweredAll }
+        let refused: [Connection] = shedder.review(waitingSince: starved.compactMap(\.starvedSince), now: now).map {
+            starved[$0]
         }
+        for connection in refused {
+            // An older client takes any other code for permanent. With this one, it resends its requests.
+            let isOlder: Bool = connection.version < ClientProtocol.overloadVersion
+            connection.dismiss(TriremeError(isOlder ? .unavailable : .overloaded, Self.overloadWords))
+        }
+        replica.host.clients.overload.count(refused: refused.count)
+        return refused
     }
 
     /// Call it when a connection has stopped answering.
@@ -203,27 +206,22 @@ final class Requests {
         guard connection.answers(queue) else { return 1 }
         let room = connection.room(in: queue)
         guard room > 0 else { return 0 }
-        guard connection.refusedQueue != queue else {
-            precondition(connection.inFlight[queue.index] == 0, "a refusal would pass an outcome")
-            replica.host.clients.overload.count(refused: 1)
-            connection.fail(queue, Self.overloaded, mayBeExecuted: false)
-            return 1
-        }
+
         do throws(TriremeError) {
             guard connection.caller.mayWrite || queue.isRead else { throw Self.readOnly }
             let shared = queue.isRead ? readers[queue.index] : commands
             let taken = try call(&shared.client, room)
             shared.note(taken, of: connection, in: queue)
-            connection.starved = nil
+            connection.starvedSince = nil
             return taken
         } catch {
             // A refusal waits for the outcomes before it.
             guard connection.inFlight[queue.index] == 0 else { return 0 }
             guard error.code != .overloaded else {
-                if connection.starved == nil { connection.starved = (queue, monotonicNanoseconds()) }
+                connection.starvedSince = connection.starvedSince ?? monotonicNanoseconds()
                 return 0
             }
-            connection.starved = nil
+            connection.starvedSince = nil
             connection.fail(queue, error, mayBeExecuted: false)
             return 1
         }

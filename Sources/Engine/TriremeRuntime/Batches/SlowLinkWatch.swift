@@ -10,10 +10,11 @@ struct SlowLinkWatch {
     private(set) var behind: MemberSet = MemberSet()
     /// The members whose links lose packets at any pace.
     private(set) var faulty: MemberSet = MemberSet()
+    private var told: MemberSet = MemberSet()
     private var target: (slot: UInt64, dueAt: UInt64) = (.max, 0)
 
     mutating func review(_ packets: PacketTransport, core: inout ReplicaCore, now: UInt64) {
-        let before = behind.union(faulty)
+
         if !behind.isEmpty, now >= target.dueAt {
             var (caughtUp, roundTrip, decided) = (MemberSet(), UInt64(0), core.learner.commitIndex)
             for member in behind {
@@ -30,7 +31,10 @@ struct SlowLinkWatch {
         }
         behind = behind.union(packets.slowMembers).intersection(core.membership.all)
         faulty = packets.faultyMembers
-        if case let slow = behind.union(faulty), slow != before {
+        // Where every quorum needs one of them, this replica's own link may be the faulty one.
+        let slow =
+            packets.isQuorum(core.membership.all.subtracting(behind.union(faulty))) ? behind.union(faulty) : behind
+        if exchange(&told, with: slow) != slow {
             core.note(.slowLinks(slow.intersection(core.membership.others)))
         }
     }

@@ -205,8 +205,8 @@ public final class PacketTransport {
     /// The origins whose multicast groups this replica should leave.
     public var excludingOrigins: MemberSet { skipping.contains(me) ? sender.others : notices.excluding }
 
-    /// The members that other origins have left behind do not count.
-    private func isQuorum(_ members: MemberSet) -> Bool {
+    /// Whether these members decide together with this one. The members that other origins have left behind do not count.
+    package func isQuorum(_ members: MemberSet) -> Bool {
         sender.terms.isQuorum(
             sender.present(members.intersection(sender.others)).union(MemberSet(only: me)).subtracting(
                 notices.named.union(skipping)))

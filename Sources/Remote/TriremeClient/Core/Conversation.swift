@@ -182,10 +182,18 @@ package final class Conversation {
         return true
     }
 
-    /// A removed shard's replica has said goodbye. It has answered all that it took before, so the other commands are not in doubt ◆.
+    /// A replica has said goodbye since it is overloaded, or its shard was removed. It has answered all that it took before, so the other commands are not in doubt ◆.
     package func noteUntaken() {
         precondition(unread == nil, "a goodbye has passed the replies before it")
         commands.rewindUntaken()
+    }
+
+    /// Refuses all commands and reads after the goodbye of an overloaded replica, and returns whether it has. A command that an earlier
+    /// replica may have executed needs its outcome, so then all are sent again.
+    package func refuseUntaken(_ error: TriremeError) -> Bool {
+        guard !commands.isOldestInDoubt else { return false }
+        for queue in Self.queues { giveUp(queue, error) }
+        return true
     }
 
     /// - Parameter fatal: the reads in which the replica has died or stalled.

@@ -64,6 +64,11 @@ package struct Route {
         return last
     }
 
+    /// The next address is the last one again.
+    package mutating func repeatLast() {
+        last = last.flatMap(all.firstIndex).map { all[($0 + all.count - 1) % all.count] }
+    }
+
     /// Whether to pass over a replica that is not ready. After a round without a ready one, any is better than none.
     package var isChoosy: Bool { failures + 1 < replicaCount }
 

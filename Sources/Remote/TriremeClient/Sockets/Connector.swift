@@ -218,7 +218,7 @@ final class Connector {
         case .schemas(let found): try schemas?.take(found)
         case .goodbye(let error):
             if link.health != .stuck { link.suspects.noteGoodbye() }
-            if error.isShardRemoval { conversation.noteUntaken() }
+            if error.isShardRemoval || error.code == .overloaded { conversation.noteUntaken() }
             throw error
         case .fatalRead(let read): link.suspects.note(read)
         case .subscriptionEnded(let id, let error) where error.code == .trimmed:
@@ -294,7 +294,8 @@ final class Connector {
         if link?.health == .ready, link?.isBroken == true { conversation.noteLostReplica() }
         // Statuses come three times in a silence timeout, and the client stays at a stuck replica for one such timeout.
         disconnect(fatal: link.map { $0.suspects.fatal(isBroken: $0.isBroken, stall: silence / 2) } ?? [])
-        var failure = error
+        guard error.code != .overloaded || !conversation.refuseUntaken(error) else { return route.repeatLast() }
+        var failure = error.code == .overloaded ? TriremeError(.unavailable, error.message) : error
         do {
             if let addresses = try settings.directions?().get() {
                 route.replace(seeds: addresses.compactMap { Endpoint($0) })

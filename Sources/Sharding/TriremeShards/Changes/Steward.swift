@@ -350,7 +350,9 @@ package final class Steward: Sendable {
         do {
             _ = try await moves.run(move, isListed: true, by: mover, coordinator.rounds, progress: nil)
         } catch {
-            guard ![.outcomeUnknown, .unavailable, .notSubmitted, .conflict, .stopped].contains(error.code) else {
+            guard
+                ![.outcomeUnknown, .unavailable, .notSubmitted, .overloaded, .conflict, .stopped].contains(error.code)
+            else {
                 throw error
             }
             logger.warning("ranges: the move of \(move.ranges.brief) to shard \(move.target) is given up (\(error))")
