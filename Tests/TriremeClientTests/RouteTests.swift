@@ -23,6 +23,16 @@ import TriremeClientProtocol
         #expect(!route.isChoosy && route.report.contains("b:1: down"))
     }
 
+    @Test func itLeavesAnOverloadedReplicaThatAnswersNothing() {
+        var route = Route(seeds: [a, b], salt: 0)
+        _ = route.next(now: 0)
+        let tried: [Endpoint?] = [true, false, true, false, false].map { wasAnswered in
+            route.noteOverload(wasAnswered: wasAnswered)
+            return route.next(now: 0)
+        }
+        #expect(tried == [a, a, a, a, b])
+    }
+
     @Test func itForgetsARemovedMemberAndKeepsAnAddressThatAReplicaLacks() {
         var route = Route(seeds: [a], salt: 5)
         route.learn([.init(id: 1, address: "b:1"), .init(id: 2, address: "c:1")])

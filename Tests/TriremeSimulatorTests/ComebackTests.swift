@@ -6,11 +6,12 @@ import TriremeSimulator
 @Suite struct ComebackTests {
     /// The sequencer stays among the first two members, and the last member has the trouble.
     private func cluster(
-        megabits: [Double] = [1_000, 1_000, 1_000], logMebibytes: Int? = nil, stateBytes: Int = 0,
+        megabits: [Double] = [1_000, 1_000, 1_000], queueBytes: Int = 1_000_000, logMebibytes: Int? = nil,
+        stateBytes: Int = 0,
         roundTripMilliseconds: UInt64 = 0
     ) throws -> SwitchedCluster {
         let cluster = try SwitchedCluster(
-            PacketSwitch(megabits: megabits, queueBytes: 1_000_000), snapshotBytes: stateBytes,
+            PacketSwitch(megabits: megabits, queueBytes: queueBytes), snapshotBytes: stateBytes,
             logMebibytes: logMebibytes
         ) {
             $0.core.sequencerPolicy = .among(MemberSet([0, 1]))
@@ -146,6 +147,26 @@ import TriremeSimulator
         cutOff(2, of: cluster, seconds: 10)
         cluster.run(seconds: 3)
         #expect(cluster.latencies(seconds: 15).p99 < 20_000_000)
+    }
+
+    @Test(arguments: [(10.0, 2_000_000), (40, 2_000_000), (10, 50_000)])
+    func aDistantMemberIsNotOverrunForLong(megabits: Double, queueBytes: Int) throws {
+        let cluster = try cluster(megabits: [50, 50, megabits], queueBytes: queueBytes, roundTripMilliseconds: 70)
+        cluster.submit(at: [0])
+        cluster.run(seconds: 3)
+        #expect(cluster.megabits(seconds: 2) >= 33)
+        #expect(cluster.report(of: 0).members[2].roundTripNanoseconds < 200_000_000)
+        cluster.drop { _, from, to in from == 1 || to == 1 }
+        #expect(cluster.megabits(seconds: 4) > 0, "it stands in for a near one")
+    }
+
+    @Test func congestionIsNotTakenForBadCables() throws {
+        let cluster = try SwitchedCluster(PacketSwitch(megabits: [50, 50, 50, 50, 50], queueBytes: 16_000))
+        cluster.submit(at: [0, 1, 2, 3, 4])
+        for _ in 0..<4 {
+            cluster.run(seconds: 0.5)
+            #expect((0..<5).allSatisfy { cluster.report(of: $0).faultyLinks.isEmpty })
+        }
     }
 
     @Test func lossOnTheWayToADistantMemberCostsTheNearOnesNothing() throws {

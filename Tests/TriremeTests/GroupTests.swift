@@ -89,6 +89,21 @@ extension CommandOutcomes {
         #expect(taken == [1, 1, 1, 2, 2, 1])
     }
 
+    @Test func anOverloadRefusesTheRestOfAGroup() {
+        let queue = GroupQueue()
+        queue.append(CommandGroup(ByteList([[1], [2]]), deadline: nil))
+        var taken = 0
+        for turn in 1...2 {
+            queue.offer { (_, _, _) throws(TriremeError) in
+                guard taken < turn else { throw TriremeError(.overloaded, "no room") }
+                taken += 1
+                return 1
+            }
+            if turn == 1 { queue.note(.refused(TriremeError(.overloaded, "the replica is overloaded")), at: nil) }
+        }
+        #expect(taken == 1)
+    }
+
     @Test func aGroupThatIsOverIsFreedBeforeItsTimeout() async {
         weak var left: CommandGroup?
         for _ in 0..<100 {

@@ -62,7 +62,10 @@ package final class GroupQueue {
         if open.isEmpty { (open, replies) = (inFlight[0].indexes, ByteList(expected: inFlight[0].indexes.count)) }
         switch outcome {
         case .reply(let bytes): replies.append(bytes)
-        case .refused(let error), .unknown(let error): failures.append((open.lowerBound, error))
+        case .refused(let error), .unknown(let error):
+            failures.append((open.lowerBound, error))
+            // The caller will repeat this command, so no later one may pass it.
+            if error.code == .overloaded { inFlight[0].group.refuse(error) }
         }
         // A remote client's retry may have an earlier one.
         if let place, position.map({ ($0.slot, $0.index) < (place.slot, place.index) }) ?? true { position = place }

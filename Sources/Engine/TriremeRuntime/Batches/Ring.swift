@@ -105,9 +105,7 @@ package struct Ring: ~Copyable {
         packets: PacketTransport? = nil, now: UInt64
     ) -> Receivers {
         var receivers = Receivers()
-        if let skipped = skippedMember(core, now), skipped != batch.lane,
-            !core.status(of: skipped).pointee.skipsNewBatches
-        {
+        if let skipped = skippedMember(core, now), skipped != batch.lane {
             receivers.add(skipped, for: batch, core)
         }
         // The ring goes past learners, so that a distant one delays nobody.
@@ -117,7 +115,7 @@ package struct Ring: ~Copyable {
         for member in core.membership.others where isAlone && isReached(member, core, now) { isAlone = false }
         for next in core.membership.others.circle(after: me) {
             guard next != batch.lane else { break }
-            guard isReached(next, core, now) || isAlone, !core.status(of: next).pointee.skipsNewBatches else {
+            guard isReached(next, core, now) || isAlone else {
                 continue
             }
             let has = receivers.add(next, for: batch, core)
@@ -199,6 +197,7 @@ package struct Ring: ~Copyable {
     }
     private func isInRing(_ member: ReplicaID, _ core: borrowing ReplicaCore, _ now: UInt64) -> Bool {
         isHeard(member, within: silenceNanoseconds, core, now) && core.timeouts.isOnTime(member, now: now)
+            && !core.status(of: member).pointee.skipsNewBatches
     }
     private func isReached(_ member: ReplicaID, _ core: borrowing ReplicaCore, _ now: UInt64) -> Bool {
         isInRing(member, core, now) && !links.isBroken(from: me, to: member)

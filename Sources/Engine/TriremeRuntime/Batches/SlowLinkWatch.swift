@@ -6,15 +6,18 @@ struct SlowLinkWatch {
     /// A member has caught up when it has executed what was decided so long ago, beside its round trips.
     private static var lagNanoseconds: UInt64 { 100_000_000 }
 
+    private static var nearNanoseconds: UInt64 { 3_000_000 }
+
     /// A member stays in this set after its origin has ended, since it still lacks that origin's batches. This replica may be in it.
     private(set) var behind: MemberSet = MemberSet()
     /// The members whose links lose packets at any pace.
     private(set) var faulty: MemberSet = MemberSet()
-    private var told: MemberSet = MemberSet()
+
     private var target: (slot: UInt64, dueAt: UInt64) = (.max, 0)
 
     mutating func review(_ packets: PacketTransport, core: inout ReplicaCore, now: UInt64) {
 
+        let before = behind.union(faulty)
         if !behind.isEmpty, now >= target.dueAt {
             var (caughtUp, roundTrip, decided) = (MemberSet(), UInt64(0), core.learner.commitIndex)
             for member in behind {
@@ -31,10 +34,7 @@ struct SlowLinkWatch {
         }
         behind = behind.union(packets.slowMembers).intersection(core.membership.all)
         faulty = packets.faultyMembers
-        // Where every quorum needs one of them, this replica's own link may be the faulty one.
-        let slow =
-            packets.isQuorum(core.membership.all.subtracting(behind.union(faulty))) ? behind.union(faulty) : behind
-        if exchange(&told, with: slow) != slow {
+        if case let slow = behind.union(faulty), slow != before {
             core.note(.slowLinks(slow.intersection(core.membership.others)))
         }
     }
@@ -47,6 +47,9 @@ struct SlowLinkWatch {
         var (distant, skipping) = (
             core.timeouts.distantMembers, skipsNewBatches ? MemberSet(only: core.configuration.me) : MemberSet()
         )
+        // The core's round trips include queues, and a queue only grows if nobody waits for it.
+        for member in distant where packets.leastRoundTrip(to: member) < core.timeouts.quorumRoundTrip + nearNanoseconds
+        { distant.remove(member) }
         let decided = core.learner.commitIndex
         for member in core.membership.others
         where core.timeouts.silence(of: member, now: core.now) < core.timeouts.stuck {

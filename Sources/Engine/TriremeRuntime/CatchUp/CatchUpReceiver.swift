@@ -70,7 +70,7 @@ struct CatchUpReceiver: ~Copyable {
             if let donor, inbox.stream != 0, !goesOn(with: donor, need, now, core, network.packets) {
                 inbox.open(stream: 0)
             }
-            if inbox.stream == 0 { open(need, now, core) }
+            if inbox.stream == 0 { open(need, now, core, network.packets) }
         }
         guard donor != nil || former != nil else { return }
         if former == nil { nearness.since = now }
@@ -84,7 +84,8 @@ struct CatchUpReceiver: ~Copyable {
             skipsNewBatches =
                 !nearness.isNear
                 && (replacesRequests || Lag.isFar(core))
-                && now >= nearness.since + Self.skipAfterNanoseconds + 4 * core.timeouts.roundTrip(to: donor)
+                && now >= nearness.since + Self.skipAfterNanoseconds
+                    + min(4 * core.timeouts.roundTrip(to: donor), 2 * Self.skipAfterNanoseconds)
             pull(from: donor, isNews: donor != former || inbox.stream != formerStream, fetcher, now, core, &network)
         }
         core.note(.followsStream(replacesRequests))
@@ -96,9 +97,12 @@ struct CatchUpReceiver: ~Copyable {
     }
 
     /// The last donor comes first, since only it may have kept its log for this replica.
-    private mutating func open(_ need: Need, _ now: UInt64, _ core: borrowing ReplicaCore) {
+    private mutating func open(_ need: Need, _ now: UInt64, _ core: borrowing ReplicaCore, _ packets: PacketTransport?)
+    {
         let last = donor.take()
-        guard need == .order || last != nil, now >= pausedUntil, Lag.isFar(core) else { return }
+        // An origin that has left this replica behind has no room on its link for requests.
+        let isLeftBehind = packets?.excludingOrigins.isEmpty == false
+        guard need == .order || last != nil, now >= pausedUntil, isLeftBehind || Lag.isFar(core) else { return }
         var able = Lag.membersAhead(core)
         for member in able where core.status(of: member).pointee.oldestEntry > core.executor.slot + 1 {
             able.remove(member)

@@ -17,6 +17,8 @@ struct SnapshotShortcut {
     private(set) var wish: Wish?
     private(set) var lastArrivalAt: UInt64 = 0
     private var period: (beganAt: UInt64, executed: UInt64, batches: UInt64, bytes: UInt64) = (0, 0, 0, 0)
+    /// Of the last period with arrivals. They stop if the member that has just died was their source.
+    private var arrivals: (batches: UInt64, bytes: UInt64) = (0, 0)
     /// The length of the last snapshot that was too long, or `.max` if the disk has no room.
     private var declinedBytes: UInt64 = 0
 
@@ -41,17 +43,18 @@ struct SnapshotShortcut {
             voted = max(voted, core.status(of: member).pointee.highestVoted)
         }
         let ended = exchange(&period, with: (now, executed, 0, 0))
+        if ended.batches > 0 { arrivals = (ended.batches, ended.bytes) }
         guard isAllowed, executed == ended.executed, voted > executed, core.executor.slot < executed,
             core.membership.isAcceptor
         else {
             (wish, declinedBytes) = (nil, 0)
             return
         }
-        guard ended.batches > 0 else { return }
+        guard arrivals.batches > 0 else { return }
         let lacking = Self.lackingBatches(core)
         // Half, since a snapshot has to be restored, too.
-        let bytes = lacking * (ended.bytes / ended.batches) / 2
-        let pays = lacking > Self.periodsMaximum * ended.batches && bytes > max(stateBytes, declinedBytes)
+        let bytes = lacking * (arrivals.bytes / arrivals.batches) / 2
+        let pays = lacking > Self.periodsMaximum * arrivals.batches && bytes > max(stateBytes, declinedBytes)
         wish = pays ? Wish(slot: executed - 1, bytes: bytes) : nil
     }
 

@@ -52,6 +52,7 @@ struct CongestionWindow {
     private var congestedUntil: UInt64 = 0
     /// Until then runs are short and spread over the round trip, since a queue on the path may hold less than a window.
     private var lossyUntil: UInt64 = 0
+    private var losesMuchUntil: UInt64 = 0
     var gap: PacketGap = PacketGap()
     private(set) var pausedUntil: UInt64 = 0
 
@@ -68,6 +69,7 @@ struct CongestionWindow {
         let paced = Int(min(Double(Self.runNanoseconds) / nanosecondsPerByte, Double(bytes)))
         return min(bytes / 2, max(4 * packetBytes, paced))
     }
+    func losesMuch(now: UInt64) -> Bool { now < losesMuchUntil }
     private var nanosecondsPerByte: Double { max(1, delay.leastRoundTrip) / (1.25 * Double(bytes)) }
 
     /// A window that the load does not fill says nothing about the path, and stays as it is.
@@ -108,6 +110,7 @@ struct CongestionWindow {
 
     mutating func noteLoss(sentAt: UInt64, loss: Double, now: UInt64) {
         round.hasLoss = true
+        if loss > Self.heavyLoss / 4 { losesMuchUntil = now + 1_000_000_000 }
         let loss = gap.avoidable(loss, now: now)
         guard isUsed || loss > Self.heavyLoss / 4 else { return }
         noteCongestion(isOverload: loss > Self.heavyLoss / 2, now: now)

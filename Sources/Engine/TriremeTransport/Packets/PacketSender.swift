@@ -25,6 +25,7 @@ struct PacketSender {
     var unheeded: MemberSet = MemberSet()
     /// The members that are so far away, or so far behind, that a quorum should not wait for them.
     var distant: MemberSet = MemberSet()
+    private var wereSpared: MemberSet = MemberSet()
     private(set) var others: MemberSet = MemberSet()
     private(set) var paths: [PeerPath] = (0..<Limits.members).map { PeerPath(ReplicaID($0)) }
     var frames: HeldFrames = HeldFrames()
@@ -207,14 +208,23 @@ struct PacketSender {
         }
         guard terms.isQuorum(sound) else { return MemberSet() }
         for member in faulty.intersection(receivers) { paths[member.index].window.gap.keepTolerance(now: now) }
+        wereSpared = wereSpared.union(spared.intersection(receivers))
         return spared
     }
 
-    /// The members whose links lose packets at any pace.
+    /// The members that the group has spared since the last call.
+    mutating func takeSpared() -> MemberSet { exchange(&wereSpared, with: MemberSet()) }
+
+    /// The members whose links lose packets at any pace, while those of a quorum do not. Loss on most paths is congestion, or this replica's own link.
     func faulty(now: UInt64) -> MemberSet {
         var faulty = MemberSet()
         for member in others where paths[member.index].window.gap.isFaulty(now: now) { faulty.insert(member) }
-        return faulty
+        guard !faulty.isEmpty else { return faulty }
+        var clean = MemberSet(only: me)
+        for member in others.subtracting(faulty) where !paths[member.index].window.losesMuch(now: now) {
+            clean.insert(member)
+        }
+        return terms.isQuorum(clean) ? faulty : MemberSet()
     }
 
     private mutating func noteBottleneck(_ member: ReplicaID, _ now: UInt64) {

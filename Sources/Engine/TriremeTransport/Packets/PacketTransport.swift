@@ -205,8 +205,8 @@ public final class PacketTransport {
     /// The origins whose multicast groups this replica should leave.
     public var excludingOrigins: MemberSet { skipping.contains(me) ? sender.others : notices.excluding }
 
-    /// Whether these members decide together with this one. The members that other origins have left behind do not count.
-    package func isQuorum(_ members: MemberSet) -> Bool {
+    /// The members that other origins have left behind do not count.
+    private func isQuorum(_ members: MemberSet) -> Bool {
         sender.terms.isQuorum(
             sender.present(members.intersection(sender.others)).union(MemberSet(only: me)).subtracting(
                 notices.named.union(skipping)))
@@ -219,6 +219,11 @@ public final class PacketTransport {
             totals.inflow[member.index] = sender.paths[member.index].inflowBytes
             guard !slowLinks.onTrial.union(slowLinks.slow).contains(member) else { continue }
             roundTrip = max(roundTrip, sender.paths[member.index].roundTrip.smoothed)
+        }
+        for member in sender.takeSpared().intersection(sender.distant) where slowLinks.onTrial.isEmpty {
+            slowLinks.review(
+                spared: member, queueNanoseconds: sender.paths[member.index].window.delay.latestQueue,
+                loss: sender.paths[member.index].loss, totals, now: now)
         }
         slowLinks.review(totals, roundTrip: roundTrip, now: now, isQuorum: isQuorum)
     }
@@ -286,6 +291,12 @@ public final class PacketTransport {
 
     /// Whether a member's receipts have stopped. No window limits what is sent to it then.
     public func isAbsent(_ member: ReplicaID) -> Bool { sender.paths[member.index].isAbsent }
+
+    /// The round trip without queues; `.max` until a receipt has come.
+    public func leastRoundTrip(to member: ReplicaID) -> UInt64 {
+        let least = sender.paths[member.index].window.delay.leastRoundTrip
+        return least > 0 ? UInt64(least) : .max
+    }
 
     /// The members whose links lose packets at any pace.
     public var faultyMembers: MemberSet { sender.faulty(now: now) }

@@ -78,7 +78,7 @@ struct PeerPath {
     func counts(of flow: Flow) -> PacketCounts { flows[flow.rawValue].counts }
     /// The loss that the window heeds. Congestion hits the repeated packets too. Where only the group's are lost, a smaller window would
     /// hide the fault from ``WayJudge``.
-    private var loss: Double { min(recentLoss.all, 4 * recentLoss.direct) }
+    var loss: Double { min(recentLoss.all, 4 * recentLoss.direct) }
     /// - Parameter lost: 1 for a lost packet, 0 for one that has arrived, and -1 to take a loss back.
     private mutating func count(lost: Int, in index: Int) {
         flows[index].counts.delivered += lost > 0 ? 0 : 1

@@ -24,6 +24,9 @@ struct SlowLinkJudge {
     /// A slow member is taken back once it has kept up for so long.
     private static var probationNanoseconds: UInt64 { 1_000_000_000 }
 
+    /// A queue or a loss beyond these shows that a link gets more than it carries.
+    private static var overrun: (queueNanoseconds: Double, loss: Double) { (30_000_000, 0.1) }
+
     private(set) var slow: MemberSet = MemberSet()
     /// The members that the present trial does not wait for.
     private(set) var onTrial: MemberSet = MemberSet()
@@ -40,6 +43,9 @@ struct SlowLinkJudge {
     private var pause: UInt64 = pauseNanoseconds.lowerBound
     private var nextTrialAt: UInt64 = 0
     private var behindAt: InlineArray<16, UInt64> = InlineArray(repeating: 0)
+
+    /// The end of the last period in which the group overran each member.
+    private var overrunAt: InlineArray<16, UInt64> = InlineArray(repeating: .max)
 
     /// Whether trials are sending a member more than its link seems to carry.
     func isOverrunning(_ member: ReplicaID) -> Bool { failed[member.index] > 0 }
@@ -68,6 +74,25 @@ struct SlowLinkJudge {
         }
         (began, waited, braked) = ((now, totals), 0, InlineArray(repeating: 0))
     }
+    /// The group never waits for a spared member, so each period is a trial. An overrun link loses heartbeats and catch-ups too, so the member
+    /// is left behind at once. Call it before the period's own review.
+    mutating func review(
+        spared member: ReplicaID, queueNanoseconds: Double, loss: Double, _ totals: Totals, now: UInt64
+    ) {
+        let (own, hasQueue) = (delivered(to: member, totals), queueNanoseconds > Self.overrun.queueNanoseconds)
+        let enough = own + own / 16 + UInt64(Limits.batchBytesMaximum)
+        guard own > 0, hasQueue || loss > Self.overrun.loss,
+            MemberSet.first(Limits.members).contains(where: { delivered(to: $0, totals) > enough })
+        else { return }
+        // A short outage also loses packets, but hardly in two periods.
+        guard exchange(&overrunAt[member.index], with: now) == began.at || hasQueue else { return }
+        let inflow = totals.inflow[member.index] &- began.totals.inflow[member.index]
+        (capacities[member.index], behindAt[member.index]) = (
+            Double(inflow) * 1e9 / Double(max(1, now - began.at)), now
+        )
+        slow.insert(member)
+    }
+
     private func delivered(to member: ReplicaID, _ totals: Totals) -> UInt64 {
         totals.delivered[member.index] - min(totals.delivered[member.index], began.totals.delivered[member.index])
     }

@@ -19,6 +19,7 @@ package struct Route {
     private var failures: Int = 0
     private var errors: [Endpoint: TriremeError] = [:]
     private var pausesUntil: UInt64 = 0
+    private var overloads: Int = 0
     private var wasWelcomed: Bool = false
 
     package init(seeds: [Endpoint], guides: [Endpoint] = [], salt: UInt64) {
@@ -64,8 +65,10 @@ package struct Route {
         return last
     }
 
-    /// The next address is the last one again.
-    package mutating func repeatLast() {
+    /// The client stays at an overloaded replica, which may be the nearest. After three refusals in a row, another one may do better.
+    package mutating func noteOverload(wasAnswered: Bool) {
+        overloads = wasAnswered ? 1 : overloads + 1
+        guard !overloads.isMultiple(of: 3) else { return }
         last = last.flatMap(all.firstIndex).map { all[($0 + all.count - 1) % all.count] }
     }
 

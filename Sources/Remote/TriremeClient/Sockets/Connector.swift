@@ -26,6 +26,7 @@ final class Connector {
     /// Of a flush, which may run within the caller's closure. The link ends with the next ``advance(limit:entries:_:)``.
     private var failure: TriremeError?
     private var readiness: Readiness?
+    private var progressAtOverload: Int = 0
     private var tickedAt: UInt64 = monotonicNanoseconds()
     private var ticks: Int = 0
     /// For how long no ready replica was heard.
@@ -294,7 +295,10 @@ final class Connector {
         if link?.health == .ready, link?.isBroken == true { conversation.noteLostReplica() }
         // Statuses come three times in a silence timeout, and the client stays at a stuck replica for one such timeout.
         disconnect(fatal: link.map { $0.suspects.fatal(isBroken: $0.isBroken, stall: silence / 2) } ?? [])
-        guard error.code != .overloaded || !conversation.refuseUntaken(error) else { return route.repeatLast() }
+        if error.code == .overloaded, case let progress = conversation.progress, conversation.refuseUntaken(error) {
+            return route.noteOverload(
+                wasAnswered: exchange(&progressAtOverload, with: conversation.progress) != progress)
+        }
         var failure = error.code == .overloaded ? TriremeError(.unavailable, error.message) : error
         do {
             if let addresses = try settings.directions?().get() {
