@@ -11,7 +11,7 @@ ENGINE_PARTS = r"^Trireme(Runtime|Storage|Transport)Tests\."
 ENGINE_TARGETS = "Core Simulator Runtime Storage Transport"
 SMALL = "--traits Bench --scratch-path .build/bench"
 # Many fixed seeds of one mix. The regular stages keep the seeds that once failed, and ten of each mix.
-SWEEPS = "SeedsEndWell|distantSeeds|discordantSeeds|CircumstanceTests/eachIsMet|faultsMeetReplicasAtRest|LinkSetsOf|aRemovedMemberRunsBeside|AtFullSize"
+SWEEPS = "SeedsEndWell|distantSeeds|discordantSeeds|CircumstanceTests/eachIsMet|faultsMeetReplicasAtRest|LinkSetsOf|aRemovedMemberRunsBeside|AtFullSize|CannotCarryTheLoad|aSlowSnapshotSlows|LoadNearlyFills"
 FOLLOWED = ".build/release/trireme simulate --steps --mix all --seeds {seeds} | Tests/Proof/accept.py"
 # Correct runs that are hard for the checker: a late answer of an ended epoch, a read through two epochs, a vote after a repair.
 ONCE_REFUSED = " ".join(f".build/release/trireme {run} --steps;" for run in (

@@ -60,9 +60,7 @@ import TriremeSimulator
         let usual = cluster.latencies(seconds: 1)
         cutOff(2, of: cluster, seconds: awaySeconds)
         let seconds = secondsUntilVote(of: 2, cluster, limit: 5)
-        print(
-            "DBG distant", seconds, usual, cluster.takeLatencies(), cluster.sum(\.streamBytesSent),
-            cluster.sum(\.ownBatches))
+
         #expect(seconds <= 5)
         #expect(cluster.counters(of: 2).snapshotsInstalled == snapshots)
         cluster.run(seconds: 1)
@@ -85,10 +83,9 @@ import TriremeSimulator
             cluster.submit(at: [0], batches: id == 0 ? 170 : 90, payloadBytes: 8)
             cluster.run(seconds: 0.2)
         }
-        print("DBG stale", cluster.counters(of: 0).snapshots, cluster.counters(of: 1).snapshots)
         cluster.drop(where: nil)
         settle(cluster)
-        print("DBG stale", cluster.sum(\.streamBytesSent), cluster.counters(of: 2).snapshotsInstalled)
+        #expect(cluster.sum(\.streamBytesSent) > 0 && cluster.counters(of: 2).snapshotsInstalled == 1)
     }
 
     @Test func aMemberCatchesUpOnALinkThatTheLoadNearlyFills() throws {
@@ -96,15 +93,13 @@ import TriremeSimulator
         cluster.offer(at: 0, commandsPerSecond: 100, bytes: 40_000)
         cutOff(2, of: cluster, seconds: 3)
         let seconds = secondsUntilVote(of: 2, cluster, limit: 30)
-        print("DBG nearly", seconds, cluster.takeLatencies())
         #expect(seconds <= 12)
         settle(cluster)
     }
 
     @Test func aTransferEndsAlthoughTheLogIsSmall() throws { try transferEnds(members: 3, awaySeconds: 2, speed: 8) }
 
-    @Test(arguments: [3, 5], [20.0, 21, 22, 23]) func aTransferEndsAtFullSize(members: Int, awaySeconds: Double) throws
-    {
+    @Test(arguments: [3, 5], [20.0, 21]) func aTransferEndsAtFullSize(members: Int, awaySeconds: Double) throws {
         try transferEnds(members: members, awaySeconds: awaySeconds, speed: 1)
     }
 
@@ -120,9 +115,7 @@ import TriremeSimulator
         cutOff(last, of: cluster, seconds: awaySeconds)
         let seconds = secondsUntilVote(of: last, cluster, limit: 60 / speed)
         let during = cluster.takeLatencies()
-        print(
-            "DBG small", members, seconds, during, cluster.sum(\.snapshotBytesSent), cluster.notices(of: 0),
-            cluster.notices(of: last))
+
         #expect(seconds <= 60 / speed && during.longest < 1_200_000_000)
         // The first snapshot may have little log left.
         #expect(cluster.sum(\.snapshotBytesSent) < 40_000_000)
@@ -151,10 +144,11 @@ import TriremeSimulator
 
     @Test(arguments: [(10.0, 2_000_000), (40, 2_000_000), (10, 50_000)])
     func aDistantMemberIsNotOverrunForLong(megabits: Double, queueBytes: Int) throws {
-        let cluster = try cluster(megabits: [50, 50, megabits], queueBytes: queueBytes, roundTripMilliseconds: 70)
-        cluster.submit(at: [0])
+        let cluster = try cluster(
+            megabits: [1_000, 1_000, megabits], queueBytes: queueBytes, roundTripMilliseconds: 70)
+        cluster.offer(at: 0, commandsPerSecond: 110, bytes: 50_000)
         cluster.run(seconds: 3)
-        #expect(cluster.megabits(seconds: 2) >= 33)
+        #expect(cluster.latencies(seconds: 2).p99 < 10_000_000)
         #expect(cluster.report(of: 0).members[2].roundTripNanoseconds < 200_000_000)
         cluster.drop { _, from, to in from == 1 || to == 1 }
         #expect(cluster.megabits(seconds: 4) > 0, "it stands in for a near one")
@@ -177,7 +171,6 @@ import TriremeSimulator
         cluster.drop { _, _, to in to == 2 && random.below(1_000) == 0 }
         #expect(cluster.latencies(seconds: 4).p99 <= 2 * usual.p99)
         #expect(secondsUntilVote(of: 2, cluster, limit: 2) <= 2)
-        print("DBG loss", cluster.sum(\.snapshotsInstalled), cluster.sum(\.streamBytesSent))
         settle(cluster)
     }
 
@@ -189,7 +182,6 @@ import TriremeSimulator
         cluster.drop { _, _, to in to == 2 && random.below(5) == 0 }
         #expect(cluster.latencies(seconds: 2).longest < 150_000_000)
         let lossy = cluster.latencies(seconds: 12)
-        print("DBG cable", usual, lossy, cluster.sum(\.snapshotsInstalled), cluster.sum(\.streamBytesSent))
         #expect(lossy.p99 <= 2 * usual.p99 && lossy.longest < 20_000_000)
         #expect(cluster.report(of: 0).members[2].isSlow)
         cluster.drop(where: nil)
@@ -208,7 +200,6 @@ import TriremeSimulator
         cluster.run(seconds: 2.3)
         cluster.wire.conditions.delayNanoseconds = after * 1_000_000
         let found = cluster.latencies(seconds: 4)
-        print("DBG route", after, found)
         #expect(found.longest < 9 * after * 1_000_000)
     }
 

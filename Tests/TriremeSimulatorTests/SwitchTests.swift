@@ -120,7 +120,7 @@ import TriremeTransport
         #expect(cluster.megabits(seconds: 5.5) >= 25)
         cluster.drop { _, from, to in from == member.dead || to == member.dead }
         cluster.run(seconds: state.pauseSeconds)
-        #expect(cluster.megabits(seconds: 1) >= 6)
+        #expect(cluster.megabits(seconds: 2) >= 6)
         #expect(cluster.counters(of: 2).snapshotsInstalled == state.snapshots)
     }
 

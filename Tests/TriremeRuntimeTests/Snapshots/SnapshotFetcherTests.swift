@@ -281,8 +281,7 @@ import TriremeTransport
         bench.turns(60)
         #expect(try bench.promisedAfterCrash() == round)
     }
-    /// While the log has something to write, each block that was written makes a pause, so that the log has its share of the disk.
-    /// An idle one wants none.
+    /// Each block that was written makes a pause, which is longer while the log writes too.
     @Test(arguments: [false, true]) func theReceiversDiskKeepsItsShare(_ isLogBusy: Bool) throws {
         let bench = try Bench(EngineAloneTests(), blocks: 5)
         bench.writeNanoseconds = 60_000_000
@@ -295,7 +294,7 @@ import TriremeTransport
         let begun = bench.writesBegun.filter { $0.key > 0 }.values.sorted()
         #expect(begun.count == 5)
         let share = Double(4 * bench.writeNanoseconds) / Double(begun[4] - begun[0])
-        #expect(isLogBusy ? share < 0.3 && share > 0.1 : share > 0.3, "\(share) of the disk's time")
+        #expect(share > 0.3 && share <= (isLogBusy ? 0.45 : 0.5), "\(share) of the disk's time")
     }
     /// A donor whose disk stands still offers and gives nothing: soon somebody else is asked, and not the same one again.
     @Test func whoGivesNothingIsNotAskedAgain() throws {

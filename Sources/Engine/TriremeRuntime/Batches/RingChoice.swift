@@ -16,6 +16,7 @@ package struct RingChoice {
     /// What the others are told.
     package private(set) var isRing = false
     private var changedAt: UInt64 = 0
+    private var copiesUntil: UInt64 = 0
     private var lookedAt: UInt64 = 0
     private var ownBytes: UInt64 = 0
     private var receivedBytes: UInt64 = 0
@@ -38,11 +39,12 @@ package struct RingChoice {
         (lookedAt, self.ownBytes, self.receivedBytes) = (now, ownBytes, receivedBytes)
         let copied = own * UInt64(copies)
         if !isRing {
-            guard copies > 1, isFull, copied > all + all / 4, changedAt == 0 || now - changedAt >= Self.stayNanoseconds
-            else { return }
+            guard copies > 1, isFull, copied > all + all / 4, now >= copiesUntil else { return }
             room = copied
             change(now)
         } else if copies < 2 || (now - changedAt >= Self.stayNanoseconds && (copied < room / 4 * 3 || copied < all)) {
+            // A trial of multicast may fail at once, and the ring is then needed as before.
+            copiesUntil = copies < 2 ? 0 : now + Self.stayNanoseconds
             change(now)
         }
     }

@@ -14,8 +14,11 @@ struct CatchUpDonor {
         var pull: CatchUpPull
         var pulledAt: UInt64 = 0
         var sender: StreamSender?
-        /// `nil` while the member needs nothing that this replica has.
+        /// `nil` while the member needs nothing that this replica has, and has not gained lately.
         var pacer: CatchUpPacer?
+
+        /// A small log may not last until a new pacer has measured the member. So the next attempt takes over one that gains.
+        func endAttempt(now: UInt64) { if pacer?.isGaining(now: now) == false { pacer = nil } }
 
         init(_ pull: CatchUpPull) { self.pull = pull }
     }
@@ -42,8 +45,7 @@ struct CatchUpDonor {
     mutating func take(_ pull: CatchUpPull, from member: ReplicaID, founders: Int, now: UInt64) {
         let recipient = recipients[member.index] ?? Recipient(pull)
         guard recipient.pull.number <= pull.number else { return }
-        // A new snapshot is a new attempt.
-        if pull.snapshotBytesLeft > 0, pull.slot != recipient.pull.slot { recipient.pacer = nil }
+        if pull.snapshotBytesLeft > 0, pull.slot != recipient.pull.slot { recipient.endAttempt(now: now) }
         (recipients[member.index], recipient.pull, recipient.pulledAt) = (recipient, pull, now)
         served.insert(member)
         if pull.stream != 0, recipient.sender == nil {
@@ -82,7 +84,7 @@ struct CatchUpDonor {
                     sender.turn(now: now, core: core, batches: batches, log: &log, network: &network, tally: &tally))
             }
             guard !hasLeft, !recipient.pull.isLast, recipient.pull.slot + 1 >= core.learner.oldestEntry else {
-                recipient.pacer = nil
+                recipient.endAttempt(now: now)
                 continue
             }
             let work = work(core, log, tally.counters)

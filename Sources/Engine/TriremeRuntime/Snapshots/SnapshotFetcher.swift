@@ -223,7 +223,9 @@ struct SnapshotFetcher: ~Copyable {
             return
         }
         // All others were asked twice, and have none or are silent: a member that failed is better than nobody.
-        if attempts >= 2 * UInt64(others.count) || others.isSubset(of: shunned) { shunned = MemberSet() }
+        if attempts >= 2 * UInt64(others.count) || others.isSubset(of: shunned) {
+            shunned = attempts == 0 && others.count > 1 ? MemberSet(only: donor) : MemberSet()
+        }
         let members = others.subtracting(shunned).members
         if attempts == 0, core.versions.level >= Versions.streamLevel,
             let best = Lag.bestDonor(
