@@ -154,7 +154,8 @@ def longer_route(settings: dict[str, Any]) -> tuple[str, str]:
 def small_log(settings: dict[str, Any]) -> tuple[str, str]:
     condition = "24 MB of state over 20 Mbit/s, while 500 SETs a second fill a log of 16 MiB"
     with Switch(3, 1000) as switch:
-        cluster = Cluster(switch, 3, **settings | {"durability": "disk", "log": {"segmentMebibytes": 1, "segments": 16}})
+        small: dict[str, Any] = {"durability": "disk", "log": {"segmentMebibytes": 1, "segments": 16}}
+        cluster = Cluster(switch, 3, **settings | small)
         cluster.stop(DISTANT)
         cluster.fill(0, 480)
         writes = SteadyWrites(cluster, 0, 500, 100)

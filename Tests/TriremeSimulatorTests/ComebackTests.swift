@@ -134,6 +134,16 @@ import TriremeSimulator
         #expect(cluster.sum(\.snapshotBytesSent) < 22_000_000)
     }
 
+    @Test func aTransferOutlastsAPauseOfItsDonor() throws {
+        let cluster = try cluster(megabits: [1_000, 1_000, 12], logMebibytes: 8, stateBytes: 8_000_000)
+        cluster.submit(at: [0], batches: 200)
+        cutOff(2, of: cluster, seconds: 2)
+        cluster.run(seconds: 10) { cluster.sum(\.snapshotBytesSent) > 6_000_000 }
+        cutOff(cluster.counters(of: 0).snapshotBytesSent > 0 ? 0 : 1, of: cluster, seconds: 1.5)
+        #expect(cluster.run(seconds: 15) { cluster.counters(of: 2).snapshotsInstalled > 0 })
+        #expect(cluster.sum(\.snapshotBytesSent) < 11_000_000)
+    }
+
     @Test func aMemberThatCannotCarryTheLoadSlowsNoWrites() throws {
         let cluster = try cluster(megabits: [1_000, 1_000, 8], logMebibytes: 32, stateBytes: 10_000_000)
         cluster.offer(at: 0, commandsPerSecond: 100, bytes: 40_000)

@@ -161,6 +161,9 @@ private func wellReport() -> ReplicaReport {
         (report.progressBytes, report.progressTotalBytes) = (0, 200 << 20)
         _ = lines(report)
         #expect(lines(report, after: 1).map(\.text) == ["catching up: 0 % of a snapshot of 200 MiB"])
+        report.readiness = .noQuorum
+        #expect(lines(report, after: 0).isEmpty, "it is not done")
+        report.readiness = .needsSnapshot
         report.progressBytes = 50 << 20
         #expect(lines(report, after: 5).isEmpty)
         #expect(lines(report, after: 5).map(\.text) == ["catching up: 25 % of a snapshot of 200 MiB"])

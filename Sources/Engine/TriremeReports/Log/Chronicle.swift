@@ -269,11 +269,11 @@ public struct Chronicle {
     // MARK: Catching up
 
     private mutating func noteCatchUp(_ report: ReplicaReport, _ now: UInt64) {
+        let isLate = report.readiness == .behind || report.readiness == .needsSnapshot
         // Another reason not to be ready may hide that the replica is still behind.
-        let isLate =
-            report.readiness == .behind || report.readiness == .needsSnapshot
-            || catchingUp.isTold && report.readiness != .ready && report.readiness != .readmitting
-                && report.members[report.me].slotsBehind > 0
+        guard isLate || !catchingUp.isTold || report.readiness == .ready || report.readiness == .readmitting else {
+            return
+        }
         switch catchingUp.note(isLate, now: now, after: Self.pauseNanoseconds) {
         case .begun:
             progressToldAt = now

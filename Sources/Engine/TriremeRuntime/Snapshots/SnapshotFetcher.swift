@@ -44,7 +44,8 @@ struct SnapshotFetcher: ~Copyable {
     private var dueAt: UInt64 = 0
     private var attempts: UInt64 = 0
     /// Whether the donor has given anything since its offer.
-    private var hasGiven = false
+    private var hasGiven: Bool { given != nil }
+    private var given: (firstAt: UInt64, lastAt: UInt64)?
     private var pace = DonorPace()
     /// The member that gets the first question of this round.
     private var firstAsked = 0
@@ -106,6 +107,7 @@ struct SnapshotFetcher: ~Copyable {
     private func pullTimeout(_ core: borrowing ReplicaCore) -> UInt64 {
         50_000_000 + core.timeouts.roundTrip(to: donor) + min(core.timeouts.disk, 1_000_000_000)
     }
+    private static var pauseNanosecondsMaximum: UInt64 { 10_000_000_000 }
     private static var attemptsMaximum: UInt64 { 5 }
     /// Attempts with a donor that has given nothing yet: its disk may stand still, and going to another one loses nothing.
     private static var firstAttemptsMaximum: UInt64 { 2 }
@@ -182,10 +184,17 @@ struct SnapshotFetcher: ~Copyable {
         isCopyOnly = copyAbove != nil && !core.isStranded
         if isNeeded(core) || isOptional { since = nil } else { since = since ?? now }
         let isPassed = isActive && file.name.slot <= wantedAbove(core) || isOptional && shortcut.wish == nil
-        guard isPassed || since.map({ now - $0 > 10 * Self.patienceNanoseconds }) ?? false else { return true }
+        let isNeedless = since.map { now - $0 > 10 * Self.patienceNanoseconds } ?? false
+        guard isPassed || isNeedless && !isWorthWaiting(now) else { return true }
         since = nil
         end(&log)
         return false
+    }
+    /// Another donor has another snapshot, so all that has come would be lost. A pause may therefore last half as long as the transfer has.
+    private func isWorthWaiting(_ now: UInt64) -> Bool {
+        guard phase == .pulling, let given else { return false }
+        return now < min(given.lastAt, since ?? .max)
+            + min((given.lastAt - given.firstAt) / 2, Self.pauseNanosecondsMaximum)
     }
     /// What is in the file stays there; the next attempt looks at it.
     private mutating func end<Device: StorageDevice & ~Copyable>(_ log: inout Log<Device>) {
@@ -284,7 +293,7 @@ struct SnapshotFetcher: ~Copyable {
         pieceBytes = settings.pieceBytes
         asked = 0..<0
         attempts = 0
-        hasGiven = false
+        given = nil
         pace.begin()
         dueAt = now
         phase = .resuming
@@ -388,7 +397,7 @@ struct SnapshotFetcher: ~Copyable {
             pace.requestedAgain(attempts: attempts)
             let isSilent = now - core.heardAt(donor) > 4 * core.timeouts.absence
             let maximum = hasGiven ? Self.attemptsMaximum : Self.firstAttemptsMaximum
-            guard attempts <= maximum, !isSilent else { return askAnother(now, &core, &log) }
+            guard attempts <= maximum && !isSilent || isWorthWaiting(now) else { return askAnother(now, &core, &log) }
         } else if hasGiven {
             window.noteWhole()
         }
@@ -432,7 +441,7 @@ struct SnapshotFetcher: ~Copyable {
         let place = Int(piece.offset)..<Int(piece.offset) + bytes.count
         guard pieces.mark(place, of: total) else { return false }
         UnsafeMutableRawBufferPointer(rebasing: block[place]).copyMemory(from: bytes)
-        hasGiven = true
+        given = (given?.firstAt ?? now, now)
         doneBytes += UInt64(bytes.count)
         attempts = 0
         dueAt = now + pullTimeout(core)
