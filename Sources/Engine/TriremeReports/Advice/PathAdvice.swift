@@ -15,7 +15,7 @@ enum PathAdvice {
             "network: replica \(member) loses \(percent) % of this replica's \(ofMulticast ? "multicast" : "unicast") packets, so they "
                 + "leave from another source port. Look for a broken link in a bond or among equal routes, and for a rate limit"
         case .slowLink(let member, let rate):
-            "network: the link to replica \(member) carries about \((rate + 62_500) / 125_000) Mbit/s, under a third of what a quorum takes, so "
+            "network: the link to replica \(member) carries about \((rate + 62_500) / 125_000) Mbit/s, less than a quorum takes, so "
                 + "batches no longer wait for it. If another member fails, writes pause until it has caught up. "
                 + "Check its port, its cable and its other traffic, or set waitForSlowMembers"
         case .mtu(let mtu, let before, let narrowest) where mtu < before:

@@ -105,9 +105,7 @@ package struct Ring: ~Copyable {
         packets: PacketTransport? = nil, now: UInt64
     ) -> Receivers {
         var receivers = Receivers()
-        if let skipped = skippedMember(core, now), skipped != batch.lane {
-            receivers.add(skipped, for: batch, core)
-        }
+        if let skipped = skippedMember(core, now), skipped != batch.lane { receivers.add(skipped, for: batch, core) }
         // The ring goes past learners, so that a distant one delays nobody.
         guard batch.lane == me || (core.membership.isAcceptor && !isSkipped(core, now)) else { return receivers }
         // Where nobody is heard yet an own batch goes to the next member all the same.
@@ -115,9 +113,7 @@ package struct Ring: ~Copyable {
         for member in core.membership.others where isAlone && isReached(member, core, now) { isAlone = false }
         for next in core.membership.others.circle(after: me) {
             guard next != batch.lane else { break }
-            guard isReached(next, core, now) || isAlone else {
-                continue
-            }
+            guard isReached(next, core, now) || isAlone else { continue }
             let has = receivers.add(next, for: batch, core)
             // While receipts come, the batches that it lacks may only wait for a full link. Its status is a little older than they are.
             let isQueued = packets.map { batch.sequence <= has + 1 + 2 * UInt64($0.batchesOnHop(to: next)) } ?? false

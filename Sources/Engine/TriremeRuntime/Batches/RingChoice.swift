@@ -16,6 +16,7 @@ package struct RingChoice {
     /// What the others are told.
     package private(set) var isRing = false
     private var changedAt: UInt64 = 0
+    /// Batches do not return to the ring before this time.
     private var copiesUntil: UInt64 = 0
     private var lookedAt: UInt64 = 0
     private var ownBytes: UInt64 = 0

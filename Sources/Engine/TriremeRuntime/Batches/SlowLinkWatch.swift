@@ -6,6 +6,7 @@ struct SlowLinkWatch {
     /// A member has caught up when it has executed what was decided so long ago, beside its round trips.
     private static var lagNanoseconds: UInt64 { 100_000_000 }
 
+    /// A member is near if its round trip without queues exceeds the quorum's by less than this.
     private static var nearNanoseconds: UInt64 { 3_000_000 }
 
     /// A member stays in this set after its origin has ended, since it still lacks that origin's batches. This replica may be in it.
@@ -16,7 +17,6 @@ struct SlowLinkWatch {
     private var target: (slot: UInt64, dueAt: UInt64) = (.max, 0)
 
     mutating func review(_ packets: PacketTransport, core: inout ReplicaCore, now: UInt64) {
-
         let before = behind.union(faulty)
         if !behind.isEmpty, now >= target.dueAt {
             var (caughtUp, roundTrip, decided) = (MemberSet(), UInt64(0), core.learner.commitIndex)
