@@ -64,6 +64,7 @@ package final class Wire {
     /// What names of batches stand for.
     package let names: BatchNames
     package let witness: Witness
+    private var streams: StreamReader = StreamReader()
     /// Whether `names` and `witness` see what is sent. The test kit checks a state machine and not the protocol, and saves that time.
     package var isWatched = true
     /// Datagrams of each kind that were sent.
@@ -194,6 +195,8 @@ package final class Wire {
         if batch.lane.index == Limits.snapshotLane {
             demand(to != nil, "replica \(from.replica) sends a piece of a snapshot to all")
             counts.snapshotPieces += 1
+            // A piece of a snapshot has no digest, and a chunk has its stream's name there.
+            if isWatched, batch.digest != 0, let to { watch(chunk: batch, bytes, from: from.replica, to: to) }
         } else {
             if isWhole, isWatched {
                 names.sent(batch, bytes, from: from.replica, isQueued: to != nil && from.port != nil)
@@ -202,6 +205,14 @@ package final class Wire {
         }
         trace?.note(queue.now, from.replica.index, "send batch \(batch.name) to \(to.map(\.description) ?? "all")")
         return isWhole
+    }
+    private func watch(chunk: BatchDescriptor, _ bytes: UnsafeRawBufferPointer, from: ReplicaID, to: ReplicaID) {
+        let isValid = streams.read(chunk, bytes, from: from, to: to) { batch, payload in
+            if !checksPayloads || Self.checksum(payload.baseAddress!, bytes: payload.count) == batch.payloadChecksum {
+                names.sent(batch, payload, from: from, isQueued: true)
+            }
+        }
+        demand(isValid, "replica \(from) sends replica \(to) a stream with a gap or a malformed batch")
     }
     func send(_ batch: BatchDescriptor, _ payload: UnsafeRawPointer, from: Endpoint, to: ReplicaID?, token: UInt32) {
         let bytes = UnsafeRawBufferPointer(start: payload, count: Int(batch.payloadBytes))
