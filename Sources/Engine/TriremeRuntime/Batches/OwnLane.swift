@@ -26,7 +26,7 @@ public struct OwnLane: ~Copyable {
     public init(_ settings: EngineSettings, isDurable: Bool) {
         self.settings = settings
         laggards = Laggards(settings, isDurable: isDurable)
-        path = PathWindow(most: settings.inFlightMaximum - settings.windowBatches)
+        path = PathWindow(window: settings.windowBatches, most: settings.inFlightMaximum - settings.windowBatches)
         sizer = WindowSizer(whole: settings.windowBatches)
         self.isDurable = isDurable
     }

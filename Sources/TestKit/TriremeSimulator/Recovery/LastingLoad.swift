@@ -12,10 +12,18 @@ struct LastingLoad {
     }
 
     /// Submits one command if the origin runs, and lets one interval pass.
-    mutating func step(at origin: Node) {
+    ///
+    /// - Parameter roundTrip: to the farthest member that a command has to wait for.
+    mutating func step(at origin: Node, roundTrip: UInt64) {
         lengths.append((world.ledger.items.count, world.entries.highest))
-        world.offerCommand(at: origin.replica.index)
+        world.offerCommand(at: origin.replica.index, bytesMaximum: commandBytesMaximum(roundTrip: roundTrip))
         world.run(until: world.now + intervalNanoseconds)
+    }
+
+    /// A simulated lane has only four small windows in flight. The load of a decision's two round trips takes at most half of them.
+    private func commandBytesMaximum(roundTrip: UInt64) -> Int {
+        let inFlightBytes = 4 * world.scenario.windowBatches * world.scenario.batchBytes
+        return max(CommandBook.minimumBytes, inFlightBytes / 2 / Int(1 + 2 * roundTrip / intervalNanoseconds))
     }
 
     /// Whether a member has executed all that any member had so long ago, or when the load began. A witness only learns the slots.

@@ -74,7 +74,9 @@ struct RecoveryJudge {
             let lossPerMillion: UInt32 = plan.outage == .loss ? 500_000 : 1_000_000
             world.wire.drops = { ($0.from.index == index || $1 == index) && random.chance(lossPerMillion) }
         }
-        while world.now < end, world.referee.violation == nil, let origin { load.step(at: origin) }
+        while world.now < end, world.referee.violation == nil, let origin {
+            load.step(at: origin, roundTrip: neededRoundTrip)
+        }
         world.wire.drops = nil
     }
 
@@ -88,7 +90,7 @@ struct RecoveryJudge {
         var (calmSince, laggard, latency): (UInt64, Node?, UInt64?) = (start, nil, nil)
         while world.now - start < world.scenario.progressBoundNanoseconds {
             guard world.referee.violation == nil, let origin else { return nil }
-            load.step(at: origin)
+            load.step(at: origin, roundTrip: neededRoundTrip)
             if let node = members.last(where: { !load.hasReached($0, within: lag) }) {
                 (calmSince, laggard) = (world.now, node)
             }

@@ -101,9 +101,9 @@ package final class SimulatedClients {
     }
 
     /// Commands that come now, whatever the schedule says. Returns their numbers.
-    func offer(_ count: Int) -> Range<Int> {
+    func offer(_ count: Int, bytesMaximum: Int = .max) -> Range<Int> {
         let start = book.count
-        for _ in 0..<count { issue(to: clients[0]) }
+        for _ in 0..<count { issue(to: clients[0], bytesMaximum: bytesMaximum) }
         return start..<book.count
     }
 
@@ -173,8 +173,8 @@ package final class SimulatedClients {
         let hasRoom = clients[current].unfinished + count <= SimulatedClient.capacity
         for _ in 0..<count { issue(to: clients[hasRoom ? current : 0]) }
     }
-    private func issue(to client: SimulatedClient) {
-        var length = workload.commandBytes
+    private func issue(to client: SimulatedClient, bytesMaximum: Int = .max) {
+        var length = min(workload.commandBytes, bytesMaximum)
         if workload.isVariable {
             length = random.between(CommandBook.minimumBytes, max(length, CommandBook.minimumBytes))
         }

@@ -25,8 +25,8 @@ extension World {
     package func turns(of replica: Int) -> UInt64 { engine(of: replica)?.turns ?? 0 }
     package func report(of replica: Int) -> ReplicaReport? { engine(of: replica)?.report() }
     /// A client of this replica submits one command now.
-    package func offerCommand(at replica: Int) {
-        _ = nodes[replica].clients?.offer(1)
+    package func offerCommand(at replica: Int, bytesMaximum: Int = .max) {
+        _ = nodes[replica].clients?.offer(1, bytesMaximum: bytesMaximum)
         wake(nodes[replica], after: 0)
     }
 }

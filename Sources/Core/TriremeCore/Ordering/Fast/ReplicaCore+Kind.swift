@@ -63,7 +63,12 @@ extension ReplicaCore {
 
     /// How long this replica's batches take to be decided, as far as distance explains it.
     public var decisionRoundTrip: UInt64 {
-        let most = timeouts.roundTrip(to: election.currentBallot.owner) + timeouts.quorumRoundTrip
+        let ballot = election.currentBallot
+        // A fast round, an announced quorum, the proposers of a rotation and a ring may all need more than the nearest Q2.
+        let needed = ballot.kind == .fast || reports.usesRing ? membership.acceptors : ballot.announced.union(proposers)
+        var furthest = timeouts.quorumRoundTrip
+        for member in needed { furthest = max(furthest, timeouts.roundTrip(to: member)) }
+        let most = timeouts.roundTrip(to: ballot.owner) + furthest
         return fast.sample.count == 0 ? most : min(most, UInt64(fast.sample.microseconds) * 1_000)
     }
 
