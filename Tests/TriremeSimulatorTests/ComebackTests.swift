@@ -144,6 +144,30 @@ import TriremeSimulator
         #expect(cluster.sum(\.snapshotBytesSent) < 11_000_000)
     }
 
+    /// The log lasts about five round trips, and the snapshot is too small to show the link's speed.
+    @Test func aDistantMemberReturnsAlthoughTheLogLastsOnlyRoundTrips() throws {
+        let cluster = try cluster(logMebibytes: 8, stateBytes: 1_000_000, roundTripMilliseconds: 160)
+        cluster.offer(at: 0, commandsPerSecond: 800, bytes: 4_000)
+        let usual = cluster.latencies(seconds: 0.3)
+        cutOff(2, of: cluster, seconds: 1.5)
+        #expect(secondsUntilVote(of: 2, cluster, limit: 6) <= 6)
+        cluster.run(seconds: 1.5)
+        #expect(cluster.latencies(seconds: 0.3).median <= 2 * usual.median)
+        settle(cluster)
+    }
+
+    /// The usual window of 16 batches would carry 80 Mbit/s.
+    @Test func theWindowFollowsARingThroughADistantMember() throws {
+        let cluster = try SwitchedCluster(PacketSwitch(megabits: [1_000, 1_000, 1_000], queueBytes: 1_000_000)) {
+            ($0.way, $0.core.sequencerPolicy) = (.ring, .among(MemberSet([0])))
+        }
+        cluster.move(1, awayByNanoseconds: 50_000_000)
+        cluster.run(seconds: 3.5)
+        cluster.submit(at: [0])
+        cluster.run(seconds: 2)
+        #expect(cluster.megabits(seconds: 0.5) > 120)
+    }
+
     @Test func aMemberThatCannotCarryTheLoadSlowsNoWrites() throws {
         let cluster = try cluster(megabits: [1_000, 1_000, 8], logMebibytes: 32, stateBytes: 10_000_000)
         cluster.offer(at: 0, commandsPerSecond: 100, bytes: 40_000)

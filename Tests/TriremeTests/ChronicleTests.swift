@@ -43,6 +43,16 @@ private func wellReport() -> ReplicaReport {
         #expect(told.map { $0.text.prefix(14) } == ["overload: clie", "overload: over"])
     }
 
+    @Test mutating func writesThatWaitOnAndOffForOneCatchUpAreToldOnce() {
+        _ = lines(wellReport())
+        var report: ReplicaReport = wellReport()
+        report.awaitedMembers = MemberSet([2])
+        var told: [LogLine] = []
+        for _ in 0..<4 { told += lines(report) + lines(report, after: 1) + lines(wellReport(), after: 2) }
+        #expect(told.map { $0.text.prefix(27) } == ["catch-up: writes are slowed"])
+        #expect(lines(wellReport(), after: 4).map(\.text) == ["catch-up: writes no longer wait for replica 2"])
+    }
+
     @Test mutating func aWrongClockIsToldOnceItLastsAndWhenItIsRight() {
         _ = lines(wellReport())
         var report = wellReport()

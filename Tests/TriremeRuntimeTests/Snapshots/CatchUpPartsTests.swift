@@ -98,6 +98,7 @@ import TriremeRuntime
     private func slowed(roomBytes: UInt64, speeds: [UInt64]) -> [Bool] {
         var (work, done, now) = (CatchUpPacer.Work(), UInt64(0), UInt64(0))
         var pacer = CatchUpPacer(work: work, doneBytes: done, now: now)
+        var trial = CatchUpTrial()
         return speeds.map { speed in
             for _ in 0..<10 {
                 (work.batches, work.slots, work.payloadBytes, work.logBytes) = (
@@ -109,7 +110,7 @@ import TriremeRuntime
             let room = SnapshotRoom(bytes: roomBytes, batches: .max, slots: .max)
             return pacer.gapNanoseconds(
                 snapshotBytesLeft: 100_000_000 - done, slotsBehind: UInt64(work.slots), room: room, roundTrip: 0,
-                now: now) > 0
+                trial: &trial, now: now) > 0
         }
     }
 
@@ -118,6 +119,19 @@ import TriremeRuntime
         #expect(slowed(roomBytes: 500 << 20, speeds: [5_000_000, 5_000_000]) == [false, false])
         #expect(slowed(roomBytes: 50 << 20, speeds: [1_000_000, 1_000_000]) == [false, false])
         #expect(slowed(roomBytes: 50 << 20, speeds: [5_000_000, 0, 0, 0, 0]) == [true, true, true, true, false])
+    }
+
+    /// A new fetch begins every second, and the log never lasts for a trial of two.
+    @Test func aMemberThatNeverGainsGetsEverRarerTrials() {
+        let second: UInt64 = 1_000_000_000
+        var trial = CatchUpTrial()
+        let slowed = (0..<40 as Range<UInt64>).filter {
+            trial.noteFetch(now: $0 * second)
+            return trial.request(nanoseconds: 2 * second, now: $0 * second)
+        }
+        #expect(slowed == [0, 1, 6, 7, 16, 17, 34, 35])
+        let isGranted = trial.request(nanoseconds: 2 * second, now: 1_000 * second)
+        #expect(!isGranted, "an old fetch has had its time")
     }
 
     @Test(arguments: [true, false]) func aStallOfADiskIsNotReportedForEver(writesAgain: Bool) {

@@ -8,6 +8,8 @@ public struct Chronicle {
     static let progressNanoseconds: UInt64 = 10_000_000_000
     /// Ordering may pause for so long, as at an election, before that is worth a line.
     static let pauseNanoseconds: UInt64 = 500_000_000
+    /// Writes have to keep their pace for so long before the log says that they no longer wait for a member.
+    private static let calmNanoseconds: UInt64 = 5_000_000_000
 
     private enum Kind: Int, CaseIterable {
         case sequencer, member, disk, quorum, snapshot, catchUp, versions, members, way, election, link, slow, clock,
@@ -29,7 +31,7 @@ public struct Chronicle {
     private var notExecuting: [Spell] = Array(repeating: Spell(), count: Limits.members)
     private var roles: RoleNews = RoleNews()
     /// Each with whether the log has told of it, and not yet of its end.
-    private var alarms: [(alarm: Alarm, spell: Spell, isOpen: Bool)]
+    private var alarms: [(alarm: Alarm, spell: Spell, isOpen: Bool, raisedAt: UInt64)]
     private var noSequencer = Spell()
     private var toldObstacle: (obstacle: ElectionObstacle, at: UInt64)?
     private var noQuorum = Spell()
@@ -39,7 +41,7 @@ public struct Chronicle {
     private var lines: [LogLine] = []
 
     public init(members: Int) {
-        alarms = Alarm.all(members: members).map { ($0, Spell(), false) }
+        alarms = Alarm.all(members: members).map { ($0, Spell(), false, 0) }
     }
 
     /// The next line, if there is one. They come in the order of what happened.
@@ -48,7 +50,7 @@ public struct Chronicle {
     public mutating func take(_ report: ReplicaReport, now: UInt64) {
         if report.members.count != last?.members.count {
             let added = Alarm.all(members: report.members.count).filter { new in !alarms.contains { $0.alarm == new } }
-            alarms += added.map { ($0, Spell(), false) }
+            alarms += added.map { ($0, Spell(), false, 0) }
         }
         noteSequencer(report, now)
         noteElection(report, now)
@@ -232,7 +234,12 @@ public struct Chronicle {
                 case .wrongKey: (.keys, 3 * Self.pauseNanoseconds)
                 case .wrongClock, .clocksInDoubt, .timeLeads: (.clock, Self.pauseNanoseconds)
                 }
-            let isRaised = alarm.isRaised(in: report)
+            var isRaised = alarm.isRaised(in: report)
+            if isRaised { alarms[index].raisedAt = now }
+            // A donor corrects its pace ten times a second, so the writes may wait, go on and wait again within one catch-up.
+            if case .awaited = alarm, alarms[index].isOpen, now < alarms[index].raisedAt + Self.calmNanoseconds {
+                isRaised = true
+            }
             if case .begun = alarms[index].spell.note(isRaised, now: now, after: wait) {
                 alarms[index].isOpen = true
                 // The verdict on this replica is what its operator needs most, and it cannot repeat by itself.

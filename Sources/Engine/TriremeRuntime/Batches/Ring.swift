@@ -113,7 +113,9 @@ package struct Ring: ~Copyable {
         for member in core.membership.others where isAlone && isReached(member, core, now) { isAlone = false }
         for next in core.membership.others.circle(after: me) {
             guard next != batch.lane else { break }
-            guard isReached(next, core, now) || isAlone else { continue }
+            guard isReached(next, core, now) || isAlone && !core.status(of: next).pointee.skipsNewBatches else {
+                continue
+            }
             let has = receivers.add(next, for: batch, core)
             // While receipts come, the batches that it lacks may only wait for a full link. Its status is a little older than they are.
             let isQueued = packets.map { batch.sequence <= has + 1 + 2 * UInt64($0.batchesOnHop(to: next)) } ?? false

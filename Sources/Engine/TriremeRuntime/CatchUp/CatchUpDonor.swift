@@ -16,9 +16,15 @@ struct CatchUpDonor {
         var sender: StreamSender?
         /// `nil` while the member needs nothing that this replica has, and has not gained lately.
         var pacer: CatchUpPacer?
+        var trial: CatchUpTrial = CatchUpTrial()
+        /// Whether the last pace for this member has slowed the writes.
+        var isAwaited: Bool = false
+
+        /// Whether the log is kept for this member.
+        func isPromising(now: UInt64) -> Bool { pacer?.isGaining(now: now) == true || trial.isRunning(now: now) }
 
         /// A small log may not last until a new pacer has measured the member. So the next attempt takes over one that gains.
-        func endAttempt(now: UInt64) { if pacer?.isGaining(now: now) == false { pacer = nil } }
+        func endAttempt(now: UInt64) { if !isPromising(now: now) { pacer = nil } }
 
         init(_ pull: CatchUpPull) { self.pull = pull }
     }
@@ -45,7 +51,10 @@ struct CatchUpDonor {
     mutating func take(_ pull: CatchUpPull, from member: ReplicaID, founders: Int, now: UInt64) {
         let recipient = recipients[member.index] ?? Recipient(pull)
         guard recipient.pull.number <= pull.number else { return }
-        if pull.snapshotBytesLeft > 0, pull.slot != recipient.pull.slot { recipient.endAttempt(now: now) }
+        if pull.snapshotBytesLeft > 0, pull.slot != recipient.pull.slot || !served.contains(member) {
+            recipient.endAttempt(now: now)
+            recipient.trial.noteFetch(now: now)
+        }
         (recipients[member.index], recipient.pull, recipient.pulledAt) = (recipient, pull, now)
         served.insert(member)
         if pull.stream != 0, recipient.sender == nil {
@@ -85,6 +94,7 @@ struct CatchUpDonor {
             }
             guard !hasLeft, !recipient.pull.isLast, recipient.pull.slot + 1 >= core.learner.oldestEntry else {
                 recipient.endAttempt(now: now)
+                if recipient.isAwaited { announce(gap: 0, for: member, recipient, now, &brake, core, &network) }
                 continue
             }
             let work = work(core, log, tally.counters)
@@ -96,17 +106,14 @@ struct CatchUpDonor {
                 let gap = pacer.gapNanoseconds(
                     snapshotBytesLeft: pull.snapshotBytesLeft,
                     slotsBehind: core.executor.slot - min(core.executor.slot, pull.slot),
-                    room: room, roundTrip: core.timeouts.roundTrip(to: member), now: now)
-                let pace = CatchUpPace(member: member, gapNanoseconds: gap * countOrigins(core, now))
-                if pacer.isPressed {
-                    brake.take(pace, now: now)
-                    for other in core.membership.others {
-                        network.send(.catchUpPace, to: other) { pace.encode(into: &$0) }
-                    }
+                    room: room, roundTrip: core.timeouts.roundTrip(to: member), trial: &recipient.trial, now: now)
+                let origins = countOrigins(core, now)
+                if pacer.isPressed || recipient.isAwaited {
+                    announce(gap: gap * origins, for: member, recipient, now, &brake, core, &network)
                 }
             }
             recipient.pacer = pacer
-            if pacer.isGaining(now: now), recipient.pull.slot < heldSlot {
+            if recipient.isPromising(now: now), recipient.pull.slot < heldSlot {
                 (heldSlot, held) = (recipient.pull.slot, recipient)
             }
         }
@@ -119,6 +126,17 @@ struct CatchUpDonor {
         {
             snapshots.widenIndexes()
         }
+    }
+
+    /// A gap of 0 ends the last pace at once. If it gets lost, that pace expires a little later.
+    private func announce<Wire: Network & ~Copyable>(
+        gap: UInt64, for member: ReplicaID, _ recipient: Recipient, _ now: UInt64, _ brake: inout WriteBrake,
+        _ core: borrowing ReplicaCore, _ network: inout Wire
+    ) {
+        let pace = CatchUpPace(member: member, gapNanoseconds: gap)
+        recipient.isAwaited = gap > 0
+        brake.take(pace, now: now)
+        for other in core.membership.others { network.send(.catchUpPace, to: other) { pace.encode(into: &$0) } }
     }
 
     private func work<Device: StorageDevice & ~Copyable>(

@@ -75,25 +75,39 @@ package struct CatchUpPacer {
     ///
     /// - Parameter room: what the donor can add before it loses something that the member needs.
     package mutating func gapNanoseconds(
-        snapshotBytesLeft: UInt64, slotsBehind: UInt64, room: SnapshotRoom, roundTrip: UInt64, now: UInt64
+        snapshotBytesLeft: UInt64, slotsBehind: UInt64, room: SnapshotRoom, roundTrip: UInt64,
+        trial: inout CatchUpTrial, now: UInt64
     ) -> UInt64 {
         // A member whose stream falls off the log can still take a snapshot, which costs the others less than slower writes.
         hasFetchedSnapshot = hasFetchedSnapshot || snapshotBytesLeft > 0
         // Without pauses the room may suffice, but they must not begin again for that.
         if snapshotBytesLeft == 0 { isPressed = false }
+        guard hasFetchedSnapshot, present.batches > 0, present.slots > 0 else { return 0 }
         // The congestion window needs some round trips to open.
-        guard hasFetchedSnapshot, now >= beganAt + 4 * Self.periodNanoseconds + 10 * roundTrip, present.batches > 0,
-            present.slots > 0
-        else { return 0 }
-        let bytesLeft =
-            Double(snapshotBytesLeft) + Double(slotsBehind) * load.streamBytes / max(load.slots, present.slots)
-        let secondsLeft = bytesLeft / max(1, gain?.speed ?? speed) + Double(now - (gain?.at ?? now) + roundTrip) / 1e9
+        if now >= beganAt + 4 * Self.periodNanoseconds + 10 * roundTrip {
+            let bytesLeft =
+                Double(snapshotBytesLeft) + Double(slotsBehind) * load.streamBytes / max(load.slots, present.slots)
+            let secondsLeft =
+                bytesLeft / max(1, gain?.speed ?? speed) + Double(now - (gain?.at ?? now) + roundTrip) / 1e9
+            guard let gap = gap(toLast: secondsLeft, room) else { return 0 }
+            isPressed = true
+            if gain != nil, isGaining(now: now) { return gap }
+        }
+        let length = CatchUpTrial.roundTrips * roundTrip
+        guard let gap = gap(toLast: Double(length) / 1e9, room), trial.request(nanoseconds: length, now: now) else {
+            return 0
+        }
+        isPressed = true
+        return gap
+    }
+
+    /// `nil` if the room lasts so long at the load's own pace.
+    private func gap(toLast seconds: Double, _ room: SnapshotRoom) -> UInt64? {
         let batchesLeft =
             Self.plannedShare
             * min(
                 Double(min(room.batches, room.slots)), Double(room.bytes) * present.batches / max(1, present.logBytes))
-        guard max(load.batches, present.batches) * secondsLeft > batchesLeft else { return 0 }
-        isPressed = true
-        return gain != nil && isGaining(now: now) ? UInt64(min(secondsLeft / max(1e-3, batchesLeft), 1) * 1e9) : 0
+        guard max(load.batches, present.batches) * seconds > batchesLeft else { return nil }
+        return UInt64(min(seconds / max(1e-3, batchesLeft), 1) * 1e9)
     }
 }

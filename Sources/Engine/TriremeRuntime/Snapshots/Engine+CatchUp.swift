@@ -8,7 +8,6 @@ import TriremeTransport
 extension EngineSettings {
     /// Bytes of a snapshot that one datagram's batch carries.
     var pieceBytes: Int { batchBytes - Limits.headerBytes }
-
 }
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
@@ -148,19 +147,21 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             now: now, keptFrom: retention.keptFrom, snapshots: &snapshots, brake: &brake, core: &core,
             batches: &batches,
             log: &log, network: &network, tally: &tally)
-
     }
 
     // MARK: What arrives
 
     mutating func takeSnapshotMessage(_ kind: DatagramKind, from: ReplicaID, _ body: UnsafeRawBufferPointer) {
-
         // A state that a majority has outvoted must not spread ◆.
         guard kind == .snapshotOffer || !states.comparison.verdict.differs else { return }
         switch kind {
         case .snapshotRequest: if let request = SnapshotRequest.decode(body) { serve(request, to: from) }
         case .snapshotPull:
             guard let pull = SnapshotPull.decode(body) else { return }
+            // The snapshot replaces the batches that the member has requested before. On a slow link it would wait a second after them.
+            if transfer.server.isFirst(pull, of: from), !core.membership.stateless.contains(from) {
+                network.packets?.discardBacklog(of: from)
+            }
             let mayOffer = !core.snapshot.isLost
             transfer.server.serve(
                 pull, to: from, now: now, mayOffer: mayOffer, founders: settings.core.members, log: log,

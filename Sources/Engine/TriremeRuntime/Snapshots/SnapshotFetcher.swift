@@ -43,14 +43,8 @@ struct SnapshotFetcher: ~Copyable {
     /// When to ask again.
     private var dueAt: UInt64 = 0
     private var attempts: UInt64 = 0
-    /// Whether the donor has given anything since its offer.
-    private var hasGiven: Bool { given != nil }
-    private var given: (firstAt: UInt64, lastAt: UInt64)?
     private var pace = DonorPace()
-    /// The member that gets the first question of this round.
-    private var firstAsked = 0
-    /// Members that offered a snapshot and then failed to deliver it. The others are asked first.
-    private var shunned = MemberSet()
+    private var search: DonorSearch = DonorSearch()
     /// When the next block may be pulled, so that the log's writes have the disk.
     private var resumeAt: UInt64 = 0
     private var times = BlockTimes()
@@ -101,13 +95,12 @@ struct SnapshotFetcher: ~Copyable {
 
     /// The core has waited for the logs already when it says "stranded", so this only lets a flicker pass.
     private static var patienceNanoseconds: UInt64 { 20_000_000 }
-    /// The wait for an offer, beyond the round trip. It doubles, and a late offer still counts.
-    private static var askNanoseconds: UInt64 { 20_000_000 }
     /// A pull is repeated after so long without a piece. The wait doubles each time, up to sixteen times; then another donor is asked.
     private func pullTimeout(_ core: borrowing ReplicaCore) -> UInt64 {
         50_000_000 + core.timeouts.roundTrip(to: donor) + min(core.timeouts.disk, 1_000_000_000)
     }
-    private static var pauseNanosecondsMaximum: UInt64 { 10_000_000_000 }
+    /// Pulls come at least so often while a silent donor is worth waiting for, since it keeps its snapshot only for a member that pulls.
+    private static var waitingPullNanoseconds: UInt64 { 500_000_000 }
     private static var attemptsMaximum: UInt64 { 5 }
     /// Attempts with a donor that has given nothing yet: its disk may stand still, and going to another one loses nothing.
     private static var firstAttemptsMaximum: UInt64 { 2 }
@@ -165,14 +158,13 @@ struct SnapshotFetcher: ~Copyable {
         since = stranded
         guard now >= stranded + Self.patienceNanoseconds else { return }
         since = nil
-        shunned = MemberSet()
+        search = DonorSearch()
         isOptional = !isNeeded(core)
         beginAsking(now, &core)
     }
     private mutating func beginAsking(_ now: UInt64, _ core: inout ReplicaCore) {
         phase = .asking
-        attempts = 0
-        firstAsked = Int(core.randomWait(UInt64(core.membership.others.count)))
+        search.begin(&core)
         dueAt = now
     }
 
@@ -185,16 +177,13 @@ struct SnapshotFetcher: ~Copyable {
         if isNeeded(core) || isOptional { since = nil } else { since = since ?? now }
         let isPassed = isActive && file.name.slot <= wantedAbove(core) || isOptional && shortcut.wish == nil
         let isNeedless = since.map { now - $0 > 10 * Self.patienceNanoseconds } ?? false
-        guard isPassed || isNeedless && !isWorthWaiting(now) else { return true }
+        guard isPassed || isNeedless && !isWorthWaiting(now, core) else { return true }
         since = nil
         end(&log)
         return false
     }
-    /// Another donor has another snapshot, so all that has come would be lost. A pause may therefore last half as long as the transfer has.
-    private func isWorthWaiting(_ now: UInt64) -> Bool {
-        guard phase == .pulling, let given else { return false }
-        return now < min(given.lastAt, since ?? .max)
-            + min((given.lastAt - given.firstAt) / 2, Self.pauseNanosecondsMaximum)
+    private func isWorthWaiting(_ now: UInt64, _ core: borrowing ReplicaCore) -> Bool {
+        phase == .pulling && core.membership.others.contains(donor) && pace.outlasts(pauseSince: since, now: now)
     }
     /// What is in the file stays there; the next attempt looks at it.
     private mutating func end<Device: StorageDevice & ~Copyable>(_ log: inout Log<Device>) {
@@ -210,7 +199,7 @@ struct SnapshotFetcher: ~Copyable {
     private mutating func askAnother<Device: StorageDevice & ~Copyable>(
         _ now: UInt64, _ core: inout ReplicaCore, _ log: inout Log<Device>
     ) {
-        shunned.insert(donor)
+        search.shun(donor)
         end(&log)
         beginAsking(now, &core)
     }
@@ -223,31 +212,18 @@ struct SnapshotFetcher: ~Copyable {
         guard dueAt <= now else { return }
         // A snapshot that is still being written, or was just given up, ends first.
         guard mayBegin else {
-            dueAt = now + Self.askNanoseconds / 20
+            dueAt = now + DonorSearch.askNanoseconds / 20
             return
         }
         let others = core.membership.others.intersection(donors ?? core.membership.all)
         guard !others.isEmpty else {
-            dueAt = now + Self.askNanoseconds
+            dueAt = now + DonorSearch.askNanoseconds
             return
         }
-        // All others were asked twice, and have none or are silent: a member that failed is better than nobody.
-        if attempts >= 2 * UInt64(others.count) || others.isSubset(of: shunned) {
-            shunned = attempts == 0 && others.count > 1 ? MemberSet(only: donor) : MemberSet()
-        }
-        let members = others.subtracting(shunned).members
-        if attempts == 0, core.versions.level >= Versions.streamLevel,
-            let best = Lag.bestDonor(
-                among: Lag.membersAhead(core).intersection(MemberSet(members)).subtracting(core.membership.stateless),
-                core)
-        {
-            firstAsked = members.firstIndex(of: best.index) ?? firstAsked
-        }
-        let member = ReplicaID(members[(firstAsked + Int(attempts)) % members.count])
+        let (member, wait) = search.next(among: others, core)
         let request = SnapshotRequest(above: wantedAbove(core))
         network.send(.snapshotRequest, to: member) { request.encode(into: &$0) }
-        dueAt = now + core.timeouts.roundTrip(to: member) + Self.askNanoseconds << min(attempts, 3)
-        attempts += 1
+        dueAt = now + wait
     }
 
     /// A member offers a snapshot.
@@ -293,8 +269,7 @@ struct SnapshotFetcher: ~Copyable {
         pieceBytes = settings.pieceBytes
         asked = 0..<0
         attempts = 0
-        given = nil
-        pace.begin()
+        pace.begin(isDurable: log.device.isDurable)
         dueAt = now
         phase = .resuming
         readStored(now, &core, &log)
@@ -396,9 +371,11 @@ struct SnapshotFetcher: ~Copyable {
             window.noteLoss()
             pace.requestedAgain(attempts: attempts)
             let isSilent = now - core.heardAt(donor) > 4 * core.timeouts.absence
-            let maximum = hasGiven ? Self.attemptsMaximum : Self.firstAttemptsMaximum
-            guard attempts <= maximum && !isSilent || isWorthWaiting(now) else { return askAnother(now, &core, &log) }
-        } else if hasGiven {
+            let maximum = pace.hasGiven ? Self.attemptsMaximum : Self.firstAttemptsMaximum
+            guard attempts <= maximum && !isSilent || isWorthWaiting(now, core) else {
+                return askAnother(now, &core, &log)
+            }
+        } else if pace.hasGiven {
             window.noteWhole()
         }
         let block = log.snapshotBlocks.taken
@@ -421,7 +398,8 @@ struct SnapshotFetcher: ~Copyable {
         }
         let pull = SnapshotPull(name: file.name, block: block, offset: UInt32(first), bytes: UInt32(bytes))
         network.send(.snapshotPull, to: donor) { pull.encode(into: &$0) }
-        dueAt = now + pullTimeout(core) << min(attempts, 4)
+        let longest = isWorthWaiting(now, core) ? max(pullTimeout(core), Self.waitingPullNanoseconds) : .max
+        dueAt = now + min(pullTimeout(core) << min(attempts, 4), longest)
     }
 
     /// A piece has come.
@@ -441,7 +419,7 @@ struct SnapshotFetcher: ~Copyable {
         let place = Int(piece.offset)..<Int(piece.offset) + bytes.count
         guard pieces.mark(place, of: total) else { return false }
         UnsafeMutableRawBufferPointer(rebasing: block[place]).copyMemory(from: bytes)
-        given = (given?.firstAt ?? now, now)
+        pace.notePiece(now: now)
         doneBytes += UInt64(bytes.count)
         attempts = 0
         dueAt = now + pullTimeout(core)

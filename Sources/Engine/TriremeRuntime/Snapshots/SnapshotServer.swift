@@ -8,7 +8,7 @@ import TriremeTransport
 struct SnapshotServer: ~Copyable {
     /// How long after the last pull the former file is kept, and how long in all.
     /// Pulls come a round trip and a write apart. If they take longer, the fetcher starts again with the next snapshot.
-    private static let keepNanoseconds: UInt64 = 2_000_000_000
+    static let keepNanoseconds: UInt64 = 2_000_000_000
     private static let keepLongestNanoseconds: UInt64 = 600_000_000_000
     private static let restNanoseconds: UInt64 = 60_000_000_000
     /// At most one snapshot is taken on request in so long.
@@ -111,6 +111,9 @@ struct SnapshotServer: ~Copyable {
         takenAt = now
         return true
     }
+
+    /// Whether this is the member's first pull of that snapshot.
+    func isFirst(_ pull: SnapshotPull, of member: ReplicaID) -> Bool { jobs[member.index].name != pull.name }
 
     /// A member asks for some of a snapshot's block.
     ///

@@ -221,7 +221,7 @@ struct PacketSender {
         for member in others where paths[member.index].window.gap.isFaulty(now: now) { faulty.insert(member) }
         guard !faulty.isEmpty else { return faulty }
         var clean = MemberSet(only: me)
-        for member in others.subtracting(faulty) where !paths[member.index].window.losesMuch(now: now) {
+        for member in present(others.subtracting(faulty)) where !paths[member.index].window.losesMuch(now: now) {
             clean.insert(member)
         }
         return terms.isQuorum(clean) ? faulty : MemberSet()

@@ -289,6 +289,9 @@ public final class PacketTransport {
     /// Those of them that wait for room in the window.
     public func unsentBacklog(of member: ReplicaID) -> Int { sender.frames.unsent(.catchUp(member)) }
 
+    /// Drops those of them that wait. Their tokens come back.
+    public func discardBacklog(of member: ReplicaID) { sender.frames.discardUnsent(.catchUp(member)) }
+
     /// Whether a member's receipts have stopped. No window limits what is sent to it then.
     public func isAbsent(_ member: ReplicaID) -> Bool { sender.paths[member.index].isAbsent }
 
