@@ -121,6 +121,19 @@ import TriremeRuntime
         #expect(slowed(roomBytes: 50 << 20, speeds: [5_000_000, 0, 0, 0, 0]) == [true, true, true, true, false])
     }
 
+    /// The member carries half of the load. Its clients wait for their replies, so slowed writes are fewer writes.
+    @Test func slowedWritesDoNotMakeAMemberSeemToGain() {
+        var (work, done, now) = (CatchUpPacer.Work(), UInt64(0), UInt64(0))
+        var pacer = CatchUpPacer(work: work, doneBytes: done, now: now)
+        for period in 0..<60 {
+            let isSlowed = (2..<28).contains(period)
+            work.payloadBytes += isSlowed ? 2e4 : 1e5
+            (done, now) = (done + 50_000, now + CatchUpPacer.periodNanoseconds)
+            pacer.measure(work, doneBytes: done, isSlowed: isSlowed, now: now)
+            #expect(period < 30 || !pacer.isGaining(now: now))
+        }
+    }
+
     /// A new fetch begins every second, and the log never lasts for a trial of two.
     @Test func aMemberThatNeverGainsGetsEverRarerTrials() {
         let second: UInt64 = 1_000_000_000

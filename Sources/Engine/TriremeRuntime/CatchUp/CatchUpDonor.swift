@@ -16,7 +16,7 @@ struct CatchUpDonor {
         var sender: StreamSender?
         /// `nil` while the member needs nothing that this replica has, and has not gained lately.
         var pacer: CatchUpPacer?
-        var trial: CatchUpTrial = CatchUpTrial()
+        var trial: CatchUpTrial
         /// Whether the last pace for this member has slowed the writes.
         var isAwaited: Bool = false
 
@@ -26,7 +26,7 @@ struct CatchUpDonor {
         /// A small log may not last until a new pacer has measured the member. So the next attempt takes over one that gains.
         func endAttempt(now: UInt64) { if !isPromising(now: now) { pacer = nil } }
 
-        init(_ pull: CatchUpPull) { self.pull = pull }
+        init(_ pull: CatchUpPull, _ trial: CatchUpTrial) { (self.pull, self.trial) = (pull, trial) }
     }
 
     private let me: ReplicaID
@@ -34,6 +34,8 @@ struct CatchUpDonor {
     private let chunkBytes: Int
     private var recipients: [Recipient?] = Array(repeating: nil, count: Limits.members)
     private var served: MemberSet = MemberSet()
+    /// Of the members that have left without catching up. One that returns has to wait for its next trial as if it had stayed.
+    private var formerTrials: [CatchUpTrial] = Array(repeating: CatchUpTrial(), count: Limits.members)
     private var pulls: UInt64 = 0
     private var lanes: InlineArray<16, (sequence: UInt64, grewAt: UInt64)> = InlineArray(repeating: (0, 0))
     /// The lowest slot after which a member that gains needs the order; `.max`: none does.
@@ -49,7 +51,7 @@ struct CatchUpDonor {
     var isActive: Bool { !served.isEmpty }
 
     mutating func take(_ pull: CatchUpPull, from member: ReplicaID, founders: Int, now: UInt64) {
-        let recipient = recipients[member.index] ?? Recipient(pull)
+        let recipient = recipients[member.index] ?? Recipient(pull, formerTrials[member.index])
         guard recipient.pull.number <= pull.number else { return }
         if pull.snapshotBytesLeft > 0, pull.slot != recipient.pull.slot || !served.contains(member) {
             recipient.endAttempt(now: now)
@@ -82,8 +84,10 @@ struct CatchUpDonor {
         for member in served {
             let recipient = recipients[member.index]!
             let hasLeft = now > recipient.pulledAt + Self.servedNanoseconds || !core.membership.others.contains(member)
+            let slotsBehind = core.executor.slot - min(core.executor.slot, core.status(of: member).pointee.executedSlot)
+            if recipient.pull.isLast, slotsBehind < Limits.votesAheadSlots { recipient.trial = CatchUpTrial() }
             if hasLeft, recipient.sender?.isIdle ?? true {
-                recipients[member.index] = nil
+                (recipients[member.index], formerTrials[member.index]) = (nil, recipient.trial)
                 served.remove(member)
             }
             if !hasLeft, recipient.pull.stream != 0, let sender = recipient.sender {

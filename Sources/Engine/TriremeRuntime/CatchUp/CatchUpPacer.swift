@@ -40,6 +40,7 @@ package struct CatchUpPacer {
     /// The rates at present, and before any writes were slowed.
     private var present: Work = Work()
     private var load: Work = Work()
+    private var slowedAt: UInt64?
     /// The member's bytes a second: at present, and when it last gained.
     private var speed: Double = 0
     private var gain: (at: UInt64, speed: Double)?
@@ -65,7 +66,10 @@ package struct CatchUpPacer {
         let seconds = Double(now - start.at) / 1e9
         periods = min(periods + 1, Self.periodsAveraged)
         present.follow(from: start.work, to: work, seconds: seconds, weight: 1 / periods)
-        if !isSlowed || present.streamBytes > load.streamBytes { load = present }
+        if isSlowed { slowedAt = now }
+        // The averages need some seconds to forget slowed writes. A member would seem to gain on such a load.
+        let isOwnPace = slowedAt.map { now >= $0 + Self.graceNanoseconds } ?? true
+        if isOwnPace || present.streamBytes > load.streamBytes { load = present }
         let done = Double(doneBytes - min(doneBytes, start.doneBytes))
         speed += (done / seconds - speed) / periods
         if done > 0, speed > load.streamBytes { gain = (now, speed) }
@@ -93,7 +97,7 @@ package struct CatchUpPacer {
             isPressed = true
             if gain != nil, isGaining(now: now) { return gap }
         }
-        let length = CatchUpTrial.roundTrips * roundTrip
+        let length = CatchUpTrial.nanoseconds(roundTrip: roundTrip)
         guard let gap = gap(toLast: Double(length) / 1e9, room), trial.request(nanoseconds: length, now: now) else {
             return 0
         }

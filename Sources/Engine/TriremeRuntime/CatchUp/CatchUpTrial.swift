@@ -4,8 +4,6 @@
 /// A transfer is slow at first, since its windows open once a round trip, and a small one never gets fast. Such a member would lose the log
 /// before it has ever gained on the load. So the writes slow down for a *trial*, without proof that this helps.
 package struct CatchUpTrial {
-    /// Enough to open the largest window, and then to ask for the order after the snapshot.
-    package static var roundTrips: UInt64 { 16 }
     /// The pause after a trial, in trials. It doubles, so a member that cannot carry the load costs the others less and less.
     private static var pauses: ClosedRange<UInt64> { 2...128 }
 
@@ -15,6 +13,9 @@ package struct CatchUpTrial {
     private var pause: UInt64 = pauses.lowerBound
 
     package init() {}
+
+    /// Enough to open the largest window, and then to ask for the order after the snapshot. Longer round trips than 250 ms are mostly queues.
+    static func nanoseconds(roundTrip: UInt64) -> UInt64 { 16 * min(roundTrip, 250_000_000) }
 
     /// The member begins to fetch another snapshot.
     package mutating func noteFetch(now: UInt64) { fetchBeganAt = now }

@@ -158,14 +158,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         case .snapshotRequest: if let request = SnapshotRequest.decode(body) { serve(request, to: from) }
         case .snapshotPull:
             guard let pull = SnapshotPull.decode(body) else { return }
-            // The snapshot replaces the batches that the member has requested before. On a slow link it would wait a second after them.
-            if transfer.server.isFirst(pull, of: from), !core.membership.stateless.contains(from) {
-                network.packets?.discardBacklog(of: from)
-            }
-            let mayOffer = !core.snapshot.isLost
+            let (mayOffer, former) = (!core.snapshot.isLost, transfer.server.snapshot(givenTo: from))
             transfer.server.serve(
                 pull, to: from, now: now, mayOffer: mayOffer, founders: settings.core.members, log: log,
                 network: &network)
+            // The snapshot replaces the batches that the member has requested before. On a slow link it would wait a second after them.
+            if transfer.server.snapshot(givenTo: from) != former, !core.membership.stateless.contains(from) {
+                network.packets?.discardBacklog(of: from)
+            }
         default:
             guard let offer = SnapshotOffer.decode(body, members: settings.core.members) else { return }
             core.note(.offeredSnapshot(offer.cut.versions))

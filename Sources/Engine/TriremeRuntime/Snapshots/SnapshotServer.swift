@@ -112,8 +112,8 @@ struct SnapshotServer: ~Copyable {
         return true
     }
 
-    /// Whether this is the member's first pull of that snapshot.
-    func isFirst(_ pull: SnapshotPull, of member: ReplicaID) -> Bool { jobs[member.index].name != pull.name }
+    /// The snapshot that a member was last given some of.
+    func snapshot(givenTo member: ReplicaID) -> SnapshotName { jobs[member.index].name }
 
     /// A member asks for some of a snapshot's block.
     ///
