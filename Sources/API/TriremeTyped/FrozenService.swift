@@ -33,6 +33,7 @@ final class FrozenService<Service: ReplicatedService>: FrozenState {
             || TypedParticipant.isLonger(parts.participant, than: Self.largeBytes)
     }
     var hasSlowDigest: Bool { hasDefaultDigest && isServiceLarge }
+    var leastBytes: Int { parts.map { wire.leastTableBytes(of: $0.service) } ?? 0 }
     private var isServiceLarge: Bool {
         size.wasLarge = size.wasLarge || parts.map { wire.isLonger($0.service, than: Self.largeBytes) } == true
         return size.wasLarge
@@ -67,7 +68,7 @@ final class FrozenService<Service: ReplicatedService>: FrozenState {
     private func encode(to sink: @escaping (UnsafeRawBufferPointer) -> Bool) throws {
         guard let (timers, participant) = parts.map({ ($0.timers, $0.participant) }) else { return }
         defer { parts = nil }
-        try wire.write(consuming: &parts!.service, to: sink)
+        try wire.write(consuming: &parts!.service, isOrdered: terms.ordersTables, to: sink)
         var rest = SnapshotWriter(capacity: 1)
         try timers.write(to: &rest)
         try TypedParticipant.write(participant, to: &rest)

@@ -58,10 +58,12 @@ extension PartitionedService {
     public mutating func apply(
         _ batch: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter
     ) {
-        runtime.execute(batch, replies: &replies) { command, context in
-            guard Self.partition(of: command) == nil else { return .executed(execute(command, in: &context)) }
-            return ServicePartitions.execute(command, inOnly: &self, context)
-        }
+        runtime.execute(
+            batch, replies: &replies, prefetch: { prefetch($0, with: $1) },
+            { command, context in
+                guard Self.partition(of: command) == nil else { return .executed(execute(command, in: &context)) }
+                return ServicePartitions.execute(command, inOnly: &self, context)
+            })
     }
     /// The same holds for queries.
     @_documentation(visibility: internal) @inlinable
@@ -126,9 +128,9 @@ extension ServiceMachine: PartitionedStateMachine where Service: PartitionedServ
         _ batch: borrowing CommandBatch, to partitions: borrowing Partitions<Self>, replies: inout ReplyWriter
     ) {
         let runtime = partitions[0].runtime
-        runtime.execute(batch, replies: &replies) { command, context in
-            ServicePartitions.execute(command, across: partitions, context)
-        }
+        runtime.execute(
+            batch, replies: &replies,
+            { command, context in ServicePartitions.execute(command, across: partitions, context) })
     }
     /// Answers queries that look at several partitions.
     public static func answer(

@@ -40,6 +40,18 @@ public protocol ReplicatedService: SendableMetatype {
     /// Answers a query from the state as it is. Only the replica that was asked calls this, and nothing is logged.
     func answer(_ query: Query) -> Answer
 
+    /// Names the entries of large tables that a command will need, so that they arrive from memory while earlier commands execute.
+    ///
+    /// ```swift
+    /// func prefetch(_ command: Transfer, with prefetcher: Prefetcher) {
+    ///     accounts.prefetch(command.payer, with: prefetcher)
+    ///     accounts.prefetch(command.payee, with: prefetcher)
+    /// }
+    /// ```
+    ///
+    /// It is optional, and changes no result. Trireme calls it up to twice for a command, also for one that it then refuses.
+    func prefetch(_ command: Command, with prefetcher: Prefetcher)
+
     /// Tells that a session has ended. None of its commands follows. Every partition hears of every session.
     mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, in context: inout Context)
 
@@ -84,6 +96,8 @@ extension ReplicatedService {
     /// Only a ``TimedService`` has timers.
     @_documentation(visibility: internal)
     public mutating func deliver(timer: UInt64, in context: inout Context) {}
+    /// Prefetches nothing.
+    @inlinable public func prefetch(_ command: Command, with prefetcher: Prefetcher) { prefetcher.decline() }
     /// Ignores the end of the session.
     public mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, in context: inout Context) {
         DefaultedHooks.note(
@@ -107,7 +121,9 @@ extension ReplicatedService {
     public mutating func apply(
         _ batch: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter
     ) {
-        runtime.execute(batch, replies: &replies) { command, context in .executed(execute(command, in: &context)) }
+        runtime.execute(
+            batch, replies: &replies, prefetch: { prefetch($0, with: $1) },
+            { command, context in .executed(execute(command, in: &context)) })
     }
 
     /// Decodes each query, answers it, and encodes the answer.

@@ -93,6 +93,8 @@ package struct ServiceTerms {
     package var acceptsLossyRestore: Bool = false
     /// Whether the next restore may lose the values of retired fields.
     package var dropsRetired: Bool = false
+    /// Whether snapshots have each large table in its order. Releases before cluster version 20 load any other order slowly.
+    package var ordersTables: Bool = true
     /// Any thread that executes may call it.
     package var warn: (String) -> Void = { _ in }
 

@@ -6,6 +6,8 @@ package protocol FrozenState: AnyObject {
     var isLarge: Bool { get }
     /// Whether it is large, and its digest is known to go through all of it.
     var hasSlowDigest: Bool { get }
+    /// Its snapshot has at least so many bytes. Asking reads no entry.
+    var leastBytes: Int { get }
 
     func takeDigest() -> UInt64
     /// Gives the bytes of ``StateMachine/snapshot(to:)`` to `sink` in pieces, until that returns false.

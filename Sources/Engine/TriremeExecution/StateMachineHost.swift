@@ -338,6 +338,10 @@ package final class StateMachineHost: Application {
                 level >= Versions.historyLevel, level < Versions.historyLevel
             )
         }
+        if (level >= Versions.streamLevel) != (envelopes.level >= Versions.streamLevel) {
+            drain()
+            for follower in state.followers { follower.terms.ordersTables = level < Versions.streamLevel }
+        }
         envelopes.level = level
         if level >= Versions.feedFileLevel { feeds.useFiles() }
     }

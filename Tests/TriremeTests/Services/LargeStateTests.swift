@@ -106,6 +106,32 @@ private struct Memos<Entries: Table>: PartitionedService, TimedService, Sendable
         #expect(cluster.replicas.values.allSatisfy { $0.status.divergence == nil && $0.failure == nil })
     }
 
+    @Test func aHookSeesEachCommandBeforeItExecutes() throws {
+        struct Counts: ReplicatedService {
+            static let calls = Mutex<[String]>([])
+            var counts = LargeDictionary(uniqueKeysWithValues: (0..<1_000).map { ($0, 0) })
+
+            func prefetch(_ key: Int, with prefetcher: Prefetcher) {
+                Self.calls.withLock { $0.append("prefetch \(key)") }
+                counts.prefetch(key, with: prefetcher)
+            }
+            mutating func execute(_ key: Int, in context: inout Context) {
+                Self.calls.withLock { $0.append("execute \(key)") }
+                counts[key, default: 0] += 1
+            }
+        }
+        var machine = try ServiceMachine(Counts())
+        let batch = CommandBatch(try (990..<1_010).map { try Wire().encode($0) } + [[1]])
+        var replies = ReplyWriter(for: batch)
+        machine.apply(batch, replies: &replies)
+
+        let calls = Counts.calls.withLock { $0 }
+        for key in 990..<1_010 {
+            #expect(calls.filter { $0.hasSuffix(" \(key)") }.map(\.first) == ["p", "p", "e"])
+            #expect(machine.service.counts[key] == 1)
+        }
+    }
+
     @Test func aStateWithAClassIsWrittenInOneStep() throws {
         final class Shared: WireRepresentable {
             var representation: [Int]

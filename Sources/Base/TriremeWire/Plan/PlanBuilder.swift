@@ -76,6 +76,7 @@ struct PlanBuilder {
             plan.pointee.kind = shape.kind
             plan.pointee.adapter = shape.adapter
             plan.pointee.count = shape.count
+            plan.pointee.cachesDigests = shape.kind == .dictionary && PureValues.contains(task.type)
             for part in shape.parts {
                 let inner = self.plan(of: part.type, path: task.path + part.path, depth: task.depth + 1)
                 plan.pointee.names.append(part.path)

@@ -2,8 +2,12 @@
 
 extension Wire {
     /// False where a type with a representation stores a class, a closure or a pointer.
-    package var isPureValue: Bool {
-        var (open, seen): ([(type: Any.Type, depth: Int)], Set<ObjectIdentifier>) = ([(Value.self, 0)], [])
+    package var isPureValue: Bool { PureValues.contains(Value.self) }
+}
+
+enum PureValues {
+    static func contains(_ type: Any.Type) -> Bool {
+        var (open, seen): ([(type: Any.Type, depth: Int)], Set<ObjectIdentifier>) = ([(type, 0)], [])
         while let (type, depth) = open.popLast() {
             guard seen.insert(ObjectIdentifier(type)).inserted else { continue }
             guard depth <= PlanBuilder.depthLimit, let parts = Self.storedTypes(of: type) else { return false }

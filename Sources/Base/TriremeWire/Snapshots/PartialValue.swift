@@ -145,6 +145,13 @@ final class PartialValue {
         )
         let room = max(1, Self.scratchBytes / max(keyStride, valueStride))
         while index < count {
+            if !hasKey, inner == nil, keys != values {
+                // The last entry of the scratch memory takes the general way, which also explains a fault.
+                let taken = source.fillEntries(
+                    of: plan, keys + gathered * keyStride, values + gathered * valueStride,
+                    atMost: min(room - gathered, count - index) - 1)
+                (gathered, index) = (gathered + taken, index + taken)
+            }
             if !hasKey { hasKey = try fill(part: 0, at: keys + gathered * keyStride, isItem: true) }
             guard hasKey else { return false }
             if keys != values, try !fill(part: 1, at: values + gathered * valueStride) { return false }

@@ -78,6 +78,26 @@ final class StoredBytes {
         return true
     }
 
+    /// Decodes as many whole entries of a dictionary as are at hand and need no migration. Returns how many.
+    func fillEntries(
+        of plan: PlanPointer, _ keys: UnsafeMutableRawPointer, _ values: UnsafeMutableRawPointer, atMost most: Int
+    ) -> Int {
+        guard !migrates, awaitedBytes == 0 else { return 0 }
+        let (key, value) = (plan.inner, plan.pointee.members[1].plan)
+        var (decoder, leftBytes) = (ValueDecoder(bytes, isSnapshot: true), bytes.count)
+        defer { bytes = UnsafeRawBufferPointer(rebasing: bytes.suffix(leftBytes)) }
+        for entry in 0..<most {
+            let place = keys + entry * key.pointee.stride
+            guard decoder.decodeFirst(place, key, isItem: true) != nil else { return entry }
+            guard let left = decoder.decodeFirst(values + entry * value.pointee.stride, value, isItem: false) else {
+                key.pointee.type.destroy(place)
+                return entry
+            }
+            leftBytes = left
+        }
+        return most
+    }
+
     /// Passes over a stored value. Returns false until all its bytes have come.
     func skip(match: Int) throws(LoadFault) -> Bool {
         guard bytes.count >= awaitedBytes || laterBytes == 0 else { return false }

@@ -68,8 +68,24 @@ extension Wire {
         return withUnsafePointer(to: value) { encode($0, levels: Nesting.limit, to: &spill) } != true
     }
 
+    /// What the entries of the value's own dictionaries take at least, also of those in its structs.
+    package func leastTableBytes(of value: Value) -> Int {
+        withUnsafePointer(to: value) { value in
+            plan.pointee.leaves.reduce(0) { sum, leaf in
+                guard leaf.plan.pointee.kind == .dictionary, let adapter = leaf.plan.pointee.adapter else { return sum }
+                let entryBytes = leaf.plan.pointee.members.reduce(0) { $0 + $1.plan.pointee.leastBytes }
+                return sum + adapter.count(of: UnsafeRawPointer(value) + leaf.offset) * entryBytes
+            }
+        }
+    }
+
     /// Gives the bytes of ``write(_:to:)`` to `sink` in pieces, until that returns false. It empties the value's tables as it goes.
-    package func write(consuming value: inout Value, to sink: @escaping (UnsafeRawBufferPointer) -> Bool) throws {
+    ///
+    /// - Parameter isOrdered: whether tables keep their order, as releases before cluster version 20 need to load them quickly. That is
+    ///   slower, and empties no table.
+    package func write(
+        consuming value: inout Value, isOrdered: Bool = false, to sink: @escaping (UnsafeRawBufferPointer) -> Bool
+    ) throws {
         try withUnsafeMutablePointer(to: &value) { value in
             var (counter, isEncoded, neededLevels) = (Spill(), Bool?.none, 0)
             // The length stands in front.
@@ -82,10 +98,16 @@ extension Wire {
             var header = SnapshotWriter(capacity: 1)
             try writeHeader(valueBytes: counter.byteCount, to: &header)
             var spill = Spill(to: sink, owned: .init(start: value, count: MemoryLayout<Value>.size))
+            spill.takesStoredOrder = !isOrdered
             guard header.withBytes(sink) else { return }
             try Nesting.deepen { levels in
                 if levels == neededLevels { _ = encode(value, levels: levels, to: &spill) }
                 return levels == neededLevels
+            }
+            if spill.hasFoundDamage {
+                throw WireError(
+                    "an entry of a table in \(Value.self) has changed in memory without a command; restart this replica, which "
+                        + "loads its last snapshot, and check the host's memory and the service's unsafe code")
             }
             guard spill.byteCount != counter.byteCount else { return }
             throw WireError(

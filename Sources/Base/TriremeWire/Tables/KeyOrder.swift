@@ -10,6 +10,8 @@ public protocol KeyOrder: SendableMetatype {
 
     /// Whether the order may depend on how a text is spelled.
     static var ordersText: Bool { get }
+    /// Whether this is ``HashOrder``.
+    static var isByHash: Bool { get }
     /// Computed once for each call.
     static func rank(of key: Key) -> Rank
     /// Where a rank is in the order, if ranks spread evenly over all words.
@@ -22,15 +24,19 @@ extension KeyOrder {
     /// A hash is the same for all spellings.
     @_documentation(visibility: internal) @inlinable @inline(__always)
     public static var ordersText: Bool { false }
+    /// Any other order keeps its entries in a tree.
+    @_documentation(visibility: internal) @inlinable @inline(__always)
+    public static var isByHash: Bool { false }
 }
 
 /// The order of a ``LargeDictionary``: by a hash of the key's stored fields.
 public enum HashOrder<Key: Hashable>: KeyOrder {
     /// `Hasher` gives other values in each process.
     @_documentation(visibility: internal) @inlinable @inline(__always)
-    public static func rank(of key: Key) -> UInt64 {
-        withUnsafePointer(to: key) { KeyHash.of($0, type: Key.self) }
-    }
+    public static func rank(of key: Key) -> UInt64 { KeyHash.of(key) }
+    /// A large table of this order has an index of hashes.
+    @_documentation(visibility: internal) @inlinable @inline(__always)
+    public static var isByHash: Bool { true }
     /// The hash itself.
     @_documentation(visibility: internal) @inlinable @inline(__always)
     public static func position(of rank: UInt64) -> UInt64? { rank }

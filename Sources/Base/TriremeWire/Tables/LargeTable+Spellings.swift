@@ -118,7 +118,7 @@ extension LargeTable {
             earlier = entry?.doubles.popLast()
             if let earlier { entry?.key = earlier.key } else { entry = nil }
         }
-        if let earlier { tree.insert(earlier.value, at: probe) }
+        if let earlier { store.insert(earlier.value, at: probe) }
     }
 
     // MARK: Stored tables
@@ -126,7 +126,7 @@ extension LargeTable {
     /// Adds an entry, also if its key is there. Returns false for a double that no text explains.
     @usableFromInline @discardableResult mutating func keep(_ value: Value, for key: Key) -> Bool {
         let (probe, isRespelled) = search(toWrite: key)
-        guard let slot = tree.slot(at: probe) else {
+        guard let slot = store.slot(at: probe) else {
             insert(value, for: key, at: probe, isRespelled: isRespelled)
             return true
         }
@@ -136,7 +136,7 @@ extension LargeTable {
         TextKeyRule.current?.tell(double: (earlier.key, earlier.value), (key, value))
         if followsFormerRule {
             followRule()
-            tree.insert(value, at: probe)
+            store.insert(value, at: probe)
         } else {
             slot.pointee = value
             editSpellings(of: probe.key) { $0 = KeySpelling(key: key, doubles: ($0?.doubles ?? []) + [earlier]) }
@@ -146,13 +146,13 @@ extension LargeTable {
 
     /// Moves entries into a table that has no copy. Returns false where ``keep(_:for:)`` does.
     mutating func load(_ keys: UnsafeMutablePointer<Key>, _ values: UnsafeMutablePointer<Value>, count: Int) -> Bool {
-        guard Order.ordersText else { return tree.load(keys, values, count: count).isEmpty }
+        guard Order.ordersText else { return store.load(keys, values, count: count).isEmpty }
         var others = (0..<count).filter { TextKeys.normal(keys[$0]) != nil }
         let isFormer = followsFormerRule
         if isFormer, !Swift.exchange(&others, with: []).isEmpty { followRule() }
         var (first, areKept) = (0, true)
         for end in others + [count] {
-            var rest = tree.load(keys + first, values + first, count: end - first, isFormer: isFormer)
+            var rest = store.tree.load(keys + first, values + first, count: end - first, isFormer: isFormer)
             if end < count { rest.append(((keys + end).move(), (values + end).move())) }
             for (key, value) in rest where !keep(value, for: key) { areKept = false }
             first = end + 1
@@ -163,9 +163,9 @@ extension LargeTable {
     /// Under the former rule each restore may have changed the order of doubles, so their contents decide it ◆.
     private func rebuilt() -> LargeTable {
         var (table, doubles) = (LargeTable(), [Element]())
-        for (key, value) in Entries(TableCursor(tree), spellings: nil) {
+        for (key, value) in Entries(StoreCursor(store), spellings: nil) {
             let (probe, isRespelled) = table.search(key)
-            guard table.tree.slot(at: probe) == nil else {
+            guard table.store.slot(at: probe) == nil else {
                 doubles.append((key, value))
                 continue
             }

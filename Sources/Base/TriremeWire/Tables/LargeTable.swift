@@ -13,30 +13,33 @@ public typealias LargeSortedDictionary<Key: Comparable, Value> = LargeTable<Asce
 
 /// What ``LargeDictionary`` and ``LargeSortedDictionary`` are. Use those names.
 ///
-/// A copy takes constant time. Each call with a key takes logarithmic time, also after a copy.
+/// A copy takes constant time. Each call with a key takes at most logarithmic time, also after a copy.
 public struct LargeTable<Order: KeyOrder, Value> {
     /// What finds an entry.
     public typealias Key = Order.Key
     /// One entry.
     public typealias Element = (key: Key, value: Value)
 
-    @usableFromInline var tree: TableTree<Order, Value> = TableTree()
+    @usableFromInline var store: TableStore<Order, Value> = TableStore()
     @usableFromInline var spellings: Spellings?
 
     /// An empty table.
     @inlinable public init() {}
 
     /// The number of entries.
-    @inlinable public var count: Int { tree.count + (listed?.doubleCount ?? 0) }
+    @inlinable public var count: Int { store.count + (listed?.doubleCount ?? 0) }
     /// Whether it has no entries.
-    @inlinable public var isEmpty: Bool { tree.count == 0 }
+    @inlinable public var isEmpty: Bool { store.count == 0 }
 
     /// The key's value. Setting `nil` removes the entry.
     @inlinable public subscript(key: Key) -> Value? {
-        get { ordered.tree.value(at: search(key).probe) }
+        get {
+            Order.ordersText && spellings != nil
+                ? reordered.store.value(at: search(key).probe) : store.value(at: search(key).probe)
+        }
         _modify {
             let (probe, isRespelled) = search(toWrite: key)
-            let slot = tree.slot(at: probe)
+            let slot = store.slot(at: probe)
             var value = slot?.move()
             defer {
                 if let value = value.take() {
@@ -46,7 +49,7 @@ public struct LargeTable<Order: KeyOrder, Value> {
                         insert(value, for: key, at: probe, isRespelled: isRespelled)
                     }
                 } else if slot != nil {
-                    tree.removeEmptied(at: probe)
+                    store.removeEmptied(at: probe)
                     if listed?.tree.value(at: .init(probe.key)) != nil { noteRemoved(at: probe) }
                 }
             }
@@ -59,7 +62,7 @@ public struct LargeTable<Order: KeyOrder, Value> {
         get { self[key] ?? fallback() }
         _modify {
             let (probe, isRespelled) = search(toWrite: key)
-            if let slot = tree.slot(at: probe) {
+            if let slot = store.slot(at: probe) {
                 yield &slot.pointee
             } else {
                 var value = fallback()
@@ -67,6 +70,13 @@ public struct LargeTable<Order: KeyOrder, Value> {
                 yield &value
             }
         }
+    }
+
+    /// Starts to load a key's entry from memory, so that a later call with that key need not wait for it. It changes nothing.
+    ///
+    /// Call it in `ReplicatedService.prefetch(_:with:)`, for each key that the command will read or write.
+    @inlinable @inline(__always) public func prefetch(_ key: Key, with prefetcher: Prefetcher) {
+        store.prefetch(Probe(key), entry: prefetcher.wantsEntries)
     }
 
     /// Sets a key's value, and returns the former one.
@@ -81,14 +91,14 @@ public struct LargeTable<Order: KeyOrder, Value> {
     @inlinable @inline(__always) mutating func insert(
         _ value: consuming Value, for key: Key, at probe: Probe, isRespelled: Bool
     ) {
-        tree.insert(value, at: probe)
+        store.insert(value, at: probe)
         if isRespelled { noteInserted(key, at: probe) }
     }
 
     @inlinable func walk(from key: Key?, isBackward: Bool) -> Entries {
         let (table, start) = (ordered, key.map { search($0).probe })
         return Entries(
-            TableCursor(table.tree, from: start, isBackward: isBackward),
+            StoreCursor(table.store, from: start, isBackward: isBackward),
             spellings: table.listed.map {
                 TableCursor($0.tree, from: start.map { .init($0.key) }, isBackward: isBackward)
             })
@@ -119,29 +129,29 @@ public struct LargeTable<Order: KeyOrder, Value> {
 
     /// Some of a table's entries, as they were when it was made.
     public struct Entries: Sequence, IteratorProtocol {
-        @usableFromInline var cursor: TableCursor<Order, Value>
+        @usableFromInline var cursor: StoreCursor<Order, Value>
         /// Goes beside `cursor`, through some of its keys.
         @usableFromInline var spellings: TableCursor<Order, KeySpelling<Key, Value>>?
         /// The next one last.
         @usableFromInline var doubles: [(key: Key, value: Value)] = []
 
-        @inlinable init(_ cursor: TableCursor<Order, Value>, spellings: TableCursor<Order, KeySpelling<Key, Value>>?) {
+        @inlinable init(_ cursor: StoreCursor<Order, Value>, spellings: TableCursor<Order, KeySpelling<Key, Value>>?) {
             (self.cursor, self.spellings) = (cursor, spellings)
         }
 
         /// The next entry.
         @inlinable public mutating func next() -> (key: Key, value: Value)? {
-            defer { withExtendedLifetime(cursor.row) {} }
-            guard Order.ordersText, spellings != nil else {
-                return cursor.next().map { ($0.pointee.key, $0.pointee.payload) }
-            }
+            guard Order.ordersText, spellings != nil else { return cursor.next() }
             if let double = doubles.popLast() { return double }
-            guard let item = cursor.next()?.pointee else { return nil }
-            guard let spelling = spellings?.next(ifAt: .init(item.key)) else { return (item.key, item.payload) }
-            if spelling.doubles.isEmpty { return (spelling.key, item.payload) }
+            guard let item = cursor.next() else { return nil }
+            let probe = SpellingTree.Probe(item.key)
+            guard let spelling = spellings?.next(where: { probe.compare(with: $0) == 0 })?.pointee.payload else {
+                return item
+            }
+            if spelling.doubles.isEmpty { return (spelling.key, item.value) }
             doubles += spelling.doubles
-            doubles.append((spelling.key, item.payload))
-            if !cursor.isBackward { doubles.reverse() }
+            doubles.append((spelling.key, item.value))
+            if !cursor.tree.isBackward { doubles.reverse() }
             return doubles.popLast()
         }
     }

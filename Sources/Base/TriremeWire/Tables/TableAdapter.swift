@@ -11,38 +11,71 @@ extension LargeTable: StandardType {
 private final class TableAdapter<Order: KeyOrder, Value>: Adapter {
     private typealias Table = LargeTable<Order, Value>
 
+    private typealias Store = TableStore<Order, Value>
+    private typealias Item = Store.Tree.Item
+
+    /// ``makeTable(at:count:allowsUnequalKeys:fill:)`` gathers so many entries for each load.
+    private static var loadEntries: Int { 512 }
+
+    /// An access to a field would count as a write, and other threads read the entries. So all reads go by offsets.
+    private let treeShape: RowShape
+    private let pageShape: RowShape
+
+    override init() {
+        func offset<Root>(_ field: PartialKeyPath<Root>) -> Int { MemoryLayout<Root>.offset(of: field) ?? 0 }
+        treeShape = RowShape(
+            stride: MemoryLayout<Item<Value>>.stride, keyOffset: offset(\Item<Value>.key),
+            valueOffset: offset(\Item<Value>.payload), linkStride: MemoryLayout<Item<Store.Tree.Node>>.stride,
+            lowestLinkOffset: offset(\Item<Store.Tree.Node>.payload.entries),
+            linkOffset: offset(\Item<Store.Tree.Node>.payload.children))
+        pageShape = RowShape(
+            stride: MemoryLayout<Store.Entry>.stride, keyOffset: 0, valueOffset: offset(\Store.Entry.value),
+            linkStride: MemoryLayout<AnyObject?>.stride, lowestLinkOffset: 0, linkOffset: 0)
+    }
+
     override func count(of value: UnsafeRawPointer) -> Int { value.assumingMemoryBound(to: Table.self).pointee.count }
+
+    override func rows(of value: UnsafeRawPointer) -> TableRows? {
+        let table = value.assumingMemoryBound(to: Table.self).pointee.ordered
+        guard table.listed == nil else { return nil }
+        defer { withExtendedLifetime(table) {} }
+        let root = table.store.tree.root
+        var rows = TableRows(count: table.store.count)
+        if let top: AnyObject = root.children ?? root.entries { rows.tree = RowTree(top, root.height, treeShape) }
+        if let directory = table.store.pages?.pointee.directory, let top = directory.root {
+            rows.pages = RowTree(top, directory.height, pageShape)
+        }
+        return rows
+    }
+
+    override func removeAll(_ value: UnsafeMutableRawPointer) {
+        value.assumingMemoryBound(to: Table.self).pointee.removeAll()
+    }
 
     override func visit(_ value: UnsafeRawPointer, _ body: Visit) -> Bool {
         var entries = value.assumingMemoryBound(to: Table.self).pointee.makeIterator()
-        return finish(&entries, body)
-    }
-
-    override func drain(_ value: UnsafeMutableRawPointer, _ body: Visit) -> Bool {
-        var entries = value.assumingMemoryBound(to: Table.self).pointee.makeIterator()
-        value.assumingMemoryBound(to: Table.self).pointee.removeAll()
-        return finish(&entries, body)
-    }
-
-    private func finish(_ entries: inout Table.Entries, _ body: Visit) -> Bool {
-        guard entries.spellings != nil else { return finish(&entries.cursor, body) }
-        while let (key, value) = entries.next() {
-            guard withUnsafePointer(to: key, { key in withUnsafePointer(to: value) { body(key, $0) } }) else {
-                return false
+        defer { withExtendedLifetime(entries) {} }
+        guard entries.spellings == nil else {
+            while let (key, value) = entries.next() {
+                guard withUnsafePointer(to: key, { key in withUnsafePointer(to: value) { body(key, $0) } }) else {
+                    return false
+                }
             }
+            return true
         }
-        return true
-    }
-
-    private func finish(_ cursor: inout TableCursor<Order, Value>, _ body: Visit) -> Bool {
-        defer { withExtendedLifetime(cursor.row) {} }
-        // An access to a field would count as a write, and other threads read these entries.
-        let layout = MemoryLayout<TableTree<Order, Value>.Item<Value>>.self
-        guard let key = layout.offset(of: \.key), let value = layout.offset(of: \.payload) else { return false }
-        while let entry = UnsafeRawPointer(cursor.next()) {
-            guard body(entry + key, entry + value) else { return false }
+        func visit(item: UnsafeRawPointer) -> Bool { body(item + treeShape.keyOffset, item + treeShape.valueOffset) }
+        guard var pages = entries.cursor.pages else {
+            while let item = entries.cursor.tree.next() { guard visit(item: item) else { return false } }
+            return true
         }
-        return true
+        while true {
+            while let entry = pages.next() { guard body(entry, entry + pageShape.valueOffset) else { return false } }
+            guard let tag = pages.tags.current?.tag else { return true }
+            while let item = entries.cursor.tree.next(where: { Store.tag(of: $0.pointee.rank) == tag }) {
+                guard visit(item: item) else { return false }
+            }
+            pages.tags.advance()
+        }
     }
 
     override func makeEmpty(at target: UnsafeMutableRawPointer, capacity: Int) {
@@ -62,12 +95,36 @@ private final class TableAdapter<Order: KeyOrder, Value>: Adapter {
         fill: (UnsafeMutableRawPointer, Bool) -> Bool
     ) -> Outcome {
         var table = Table()
-        for _ in 0..<count {
-            guard let key = made(Order.Key.self, by: { fill($0, true) }) else { return .notFilled }
-            guard allowsUnequalKeys || key == key else { return .unequalKey }
-            guard let value = made(Value.self, by: { fill($0, false) }) else { return .notFilled }
-            let isKept = allowsUnequalKeys ? table.keep(value, for: key) : table.updateValue(value, forKey: key) == nil
-            guard isKept else { return .duplicateKey }
+        let (room, isFormer) = (min(count, Self.loadEntries), Order.ordersText && table.followsFormerRule)
+        let (keys, values) = (
+            UnsafeMutablePointer<Order.Key>.allocate(capacity: room),
+            UnsafeMutablePointer<Value>.allocate(capacity: room)
+        )
+        var gathered = 0
+        defer {
+            keys.deinitialize(count: gathered).deallocate()
+            values.deinitialize(count: gathered).deallocate()
+        }
+        for left in (0..<count).reversed() {
+            guard fill(keys + gathered, true) else { return .notFilled }
+            let isKey = allowsUnequalKeys || keys[gathered] == keys[gathered]
+            guard isKey, fill(values + gathered, false) else {
+                (keys + gathered).deinitialize(count: 1)
+                return isKey ? .notFilled : .unequalKey
+            }
+            // Only a snapshot may have two entries for one text. The refusal of a message names the entry that repeats a key.
+            guard allowsUnequalKeys else {
+                guard table.updateValue(values.move(), forKey: keys.move()) == nil else { return .duplicateKey }
+                continue
+            }
+            // Where the former rule puts a key depends on how it gets there.
+            guard !isFormer else {
+                guard table.keep(values.move(), for: keys.move()) else { return .duplicateKey }
+                continue
+            }
+            gathered += 1
+            guard gathered == room || left == 0 else { continue }
+            guard table.load(keys, values, count: exchange(&gathered, with: 0)) else { return .duplicateKey }
         }
         target.initializeMemory(as: Table.self, to: table)
         return .made

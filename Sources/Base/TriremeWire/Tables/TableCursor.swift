@@ -1,6 +1,6 @@
 // Walks through a ``TableTree`` in either direction.
 
-/// It holds only the nodes that it has yet to visit. So a walk through a copy gives back the memory of what it has passed.
+/// It holds only the nodes that it has yet to visit.
 @usableFromInline struct TableCursor<Order: KeyOrder, Value> {
     @usableFromInline typealias Tree = TableTree<Order, Value>
 
@@ -19,7 +19,7 @@
     @inlinable mutating func descend(from top: Tree.Node, to start: Tree.Probe?) {
         var (node, probe) = (top, start)
         while let children = node.children {
-            let index = probe?.enter(children) ?? (isBackward ? children.count - 1 : 0)
+            let index = probe?.enter(RawRow(children)) ?? (isBackward ? children.count - 1 : 0)
             for later in stride(from: isBackward ? 0 : children.count - 1, to: index, by: isBackward ? 1 : -1) {
                 ahead.append(children.elements[later].payload)
             }
@@ -27,8 +27,8 @@
         }
         row = node.entries
         guard let row else { return }
-        let end = probe?.end(in: row, from: 0)
-        index = isBackward ? (end ?? row.count) - 1 : probe?.index(in: row) ?? end ?? 0
+        let end = probe?.end(in: RawRow(row), of: Value.self, from: 0)
+        index = isBackward ? (end ?? row.count) - 1 : probe?.index(in: RawRow(row)) ?? end ?? 0
     }
 
     /// The entry is valid until the next call.
@@ -41,10 +41,12 @@
         return row.unsafelyUnwrapped.elements + index
     }
 
-    /// Stays where it is, unless the next entry has this key.
-    @inlinable mutating func next(ifAt probe: Tree.Probe) -> Value? {
+    /// Stays where it is, unless the next entry is the wanted one.
+    @inlinable mutating func next(where isWanted: (UnsafeMutablePointer<Tree.Item<Value>>) -> Bool)
+        -> UnsafeMutablePointer<Tree.Item<Value>>?
+    {
         guard let item = next() else { return nil }
-        if probe.compare(with: item) == 0 { return item.pointee.payload }
+        if isWanted(item) { return item }
         index &-= isBackward ? -1 : 1
         return nil
     }

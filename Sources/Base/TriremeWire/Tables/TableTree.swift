@@ -1,4 +1,5 @@
 // A B+ tree whose copies share their nodes. A write copies only the shared nodes on its path, and growth splits only those.
+import CTriremeMemory
 
 /// Its shape depends on past calls, and differs between replicas. Nothing that it returns depends on the shape.
 @usableFromInline struct TableTree<Order: KeyOrder, Value> {
@@ -27,6 +28,10 @@
             (self.entries, self.children) = (entries, children)
         }
         @inlinable var count: Int { entries?.count ?? children?.count ?? 0 }
+        /// The levels of children. All rows of entries are equally deep.
+        var height: Int {
+            children.map { row in withExtendedLifetime(row) { 1 + row.elements[0].payload.height } } ?? 0
+        }
         var lastEntries: Entries? {
             children.map { row in withExtendedLifetime(row) { row.elements[row.count - 1].payload.lastEntries } }
                 ?? entries
@@ -51,15 +56,28 @@
 
         /// The index after the last item that is not behind the key, from `first` on.
         @inlinable @inline(__always)
-        func end<Payload>(in row: TreeRow<Item<Payload>>, from first: Int) -> Int {
-            let (items, count) = (row.elements, row.count)
+        func end<Payload>(in row: RawRow, of _: Payload.Type, from first: Int) -> Int {
+            if Order.position(of: rank) == nil { TableTree.prefetchSearch(in: row, of: Payload.self) }
+            let (items, count) = (row.elements(Item<Payload>.self), row.count)
             guard let position = Order.position(of: rank) else {
-                var (low, high) = (first, count)
-                while low < high {
-                    let middle = (low &+ high) / 2
-                    if compare(with: items + middle) < 0 { high = middle } else { low = middle &+ 1 }
+                // The former rule's order of texts is not consistent, so an old log replays alike only with these very comparisons.
+                if Order.ordersText {
+                    var (low, high) = (first, count)
+                    while low < high {
+                        let middle = (low &+ high) / 2
+                        if compare(with: items + middle) < 0 { high = middle } else { low = middle &+ 1 }
+                    }
+                    return low
                 }
-                return low
+                // Rising keys need no search.
+                if count <= first || compare(with: items + count - 1) >= 0 { return count }
+                var (end, step) = (first, Entries.countMaximum / 2)
+                while step > 0 {
+                    if step == 2 { for place in 0..<3 { trm_prefetch_line(items + end + place) } }
+                    end &+= compare(with: items + min(end &+ step, count) - 1) >= 0 ? step : 0
+                    step /= 2
+                }
+                return end
             }
             // A guess is off by a few items, and saves most cache misses of a binary search.
             let share = Float(position &- low) / (Float(high &- low) + 1)
@@ -69,16 +87,16 @@
             return end
         }
 
-        @inlinable @inline(__always) func index(in row: Entries) -> Int? {
-            let index = end(in: row, from: 0) &- 1
-            return index >= 0 && compare(with: row.elements + index) == 0 ? index : nil
+        @inlinable @inline(__always) func index(in row: RawRow) -> Int? {
+            let index = end(in: row, of: Value.self, from: 0) &- 1
+            return index >= 0 && compare(with: row.elements(Item<Value>.self) + index) == 0 ? index : nil
         }
 
         /// The index of the child that covers the key.
-        @inlinable @inline(__always) mutating func enter(_ row: Children) -> Int {
-            let index = end(in: row, from: 1) &- 1
-            if index > 0, let bound = Order.position(of: row.elements[index].rank) { low = bound }
-            if index &+ 1 < row.count, let bound = Order.position(of: row.elements[index &+ 1].rank) { high = bound }
+        @inlinable @inline(__always) mutating func enter(_ row: RawRow) -> Int {
+            let (items, index) = (row.elements(Item<Node>.self), end(in: row, of: Node.self, from: 1) &- 1)
+            if index > 0, let bound = Order.position(of: items[index].rank) { low = bound }
+            if index &+ 1 < row.count, let bound = Order.position(of: items[index &+ 1].rank) { high = bound }
             return index
         }
     }
@@ -96,11 +114,38 @@
         return TextKeys.compare(unsafeBitCast(key, to: String.self), unsafeBitCast(other, to: String.self))
     }
 
+    /// The first steps of a binary search then wait for memory once, and not once each.
+    @inlinable @inline(__always) static func prefetchSearch<Payload>(in row: RawRow, of _: Payload.Type) {
+        for place in stride(from: 3, to: Entries.countMaximum, by: 4) {
+            trm_prefetch_line(row.elements(Item<Payload>.self) + place)
+        }
+    }
+
+    /// The row that covers a key. It is valid while the tree lives and does not change.
+    @inlinable @inline(__always) func entries(covering probe: inout Probe) -> RawRow? {
+        var (entries, children) = (root.entries.map(RawRow.init), root.children.map(RawRow.init))
+        while let row = children {
+            let item = row.elements(Item<Node>.self) + probe.enter(row)
+            (entries, children) = (
+                item.pointee.payload.entries.map(RawRow.init), item.pointee.payload.children.map(RawRow.init)
+            )
+        }
+        return entries
+    }
+
     @inlinable func value(at probe: Probe) -> Value? {
-        var (probe, node) = (probe, root)
-        while let row = node.children { node = withExtendedLifetime(row) { row.elements[probe.enter(row)].payload } }
-        guard let row = node.entries else { return nil }
-        return withExtendedLifetime(row) { probe.index(in: row).map { row.elements[$0].payload } }
+        defer { withExtendedLifetime(root) {} }
+        var probe = probe
+        guard let row = entries(covering: &probe), let index = probe.index(in: row) else { return nil }
+        return row.elements(Item<Value>.self)[index].payload
+    }
+
+    @inlinable func prefetch(_ probe: Probe, entry wantsEntry: Bool) {
+        defer { withExtendedLifetime(root) {} }
+        var probe = probe
+        guard !wantsEntry, let row = entries(covering: &probe) else { return }
+        row.prefetchHeader()
+        Self.prefetchSearch(in: row, of: Value.self)
     }
 
     /// Where the key's value may be changed, until the tree is used again.
@@ -166,24 +211,25 @@
 extension TableTree.Node {
     @inlinable mutating func slot(at probe: inout TableTree.Probe) -> UnsafeMutablePointer<Value>? {
         guard children != nil else {
-            guard let index = entries.flatMap(probe.index) else { return nil }
-            return withUnsafeMutablePointer(to: &TreeRow.prepare(&entries).elements[index].payload) { $0 }
+            guard let row = entries.map(RawRow.init), let index = probe.index(in: row) else { return nil }
+            let items = TreeRow.prepare(&entries).elements(TableTree.Item<Value>.self)
+            return withUnsafeMutablePointer(to: &items[index].payload) { $0 }
         }
         let row = TreeRow.prepare(&children)
-        return row.elements[probe.enter(row)].payload.slot(at: &probe)
+        return row.elements(TableTree.Item<Self>.self)[probe.enter(row)].payload.slot(at: &probe)
     }
 
     /// Returns the node for the later half, if this one was full.
     @inlinable mutating func insert(_ value: consuming Value, at probe: inout TableTree.Probe) -> TableTree.Item<Self>?
     {
         guard children != nil else {
-            let index = entries.map { probe.end(in: $0, from: 0) } ?? 0
+            let index = entries.map { probe.end(in: RawRow($0), of: Value.self, from: 0) } ?? 0
             return TreeRow.insert(.init(probe.rank, probe.key, value), at: index, into: &entries).map {
                 .init($0.elements[0].rank, $0.elements[0].key, Self(entries: $0))
             }
         }
-        let items = TreeRow.prepare(&children).elements
-        let index = probe.enter(children.unsafelyUnwrapped)
+        let row = TreeRow.prepare(&children)
+        let (items, index) = (row.elements(TableTree.Item<Self>.self), probe.enter(row))
         guard let later = items[index].payload.insert(value, at: &probe) else { return nil }
         return TreeRow.insert(later, at: index + 1, into: &children).map {
             .init($0.elements[0].rank, $0.elements[0].key, Self(children: $0))
@@ -193,12 +239,14 @@ extension TableTree.Node {
     /// No row on the path is shared.
     @inlinable mutating func removeEmptied(at probe: inout TableTree.Probe) {
         guard let row = children else {
-            guard let row = entries, let index = probe.index(in: row) else { preconditionFailure("a key has changed") }
+            guard let row = entries, let index = probe.index(in: RawRow(row)) else {
+                preconditionFailure("a key has changed")
+            }
             withUnsafeMutablePointer(to: &row.elements[index].key) { _ = $0.deinitialize(count: 1) }
             return row.closeGap(at: index)
         }
         let items = row.elements
-        var index = probe.enter(row)
+        var index = probe.enter(RawRow(row))
         items[index].payload.removeEmptied(at: &probe)
         if items[index].payload.count > 0 {
             // Few entries in a row would waste memory.
@@ -208,7 +256,7 @@ extension TableTree.Node {
                 return
             }
             if items[index].payload.children != nil {
-                let first = TreeRow.prepare(&items[index].payload.children).elements
+                let first = TreeRow.prepare(&items[index].payload.children).elements(TableTree.Item<Self>.self)
                 (first.pointee.rank, first.pointee.key) = (items[index].rank, items[index].key)
             }
             TreeRow.join(&items[index - 1].payload.entries, &items[index].payload.entries)

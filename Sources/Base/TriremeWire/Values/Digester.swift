@@ -1,28 +1,28 @@
 // From a value's memory to its digest. Members of different releases compare digests, so the results must never change.
 
 /// A zero value has the digest 0, and a field with the digest 0 adds nothing to its struct. So a new field changes nothing until it is set.
-struct Digester {
+@usableFromInline struct Digester {
     private var levelsLeft: Int
     private let isCanonical: Bool
     private(set) var isTooDeep = false
     private(set) var hasRespelled: Bool = false
 
-    private static var step: UInt64 { 0x9E37_79B9_7F4A_7C15 }
+    @inlinable static var step: UInt64 { 0x9E37_79B9_7F4A_7C15 }
 
     /// - Parameter isCanonical: whether equal strings and equal numbers have one digest, as keys need.
     init(levels: Int, isCanonical: Bool = false) { (levelsLeft, self.isCanonical) = (levels, isCanonical) }
 
     /// The finalizer of SplitMix64: a bijection that maps 0 to 0.
-    @inline(__always)
-    private static func mix(_ word: UInt64) -> UInt64 {
+    @inlinable @inline(__always)
+    static func mix(_ word: UInt64) -> UInt64 {
         var word = (word ^ word >> 30) &* 0xBF58_476D_1CE4_E5B9
         word = (word ^ word >> 27) &* 0x94D0_49BB_1331_11EB
         return word ^ word >> 31
     }
 
     /// What the word at `index` adds to a sequence. The terms are independent, so the CPU overlaps them.
-    @inline(__always)
-    private static func term(_ word: UInt64, at index: Int) -> UInt64 {
+    @inlinable @inline(__always)
+    static func term(_ word: UInt64, at index: Int) -> UInt64 {
         mix(word &+ UInt64(truncatingIfNeeded: index &+ 1) &* step)
     }
 
@@ -157,6 +157,14 @@ struct Digester {
 
     private mutating func digestTable(_ value: UnsafeRawPointer, _ plan: PlanPointer) -> UInt64 {
         var sum: UInt64 = 0
+        if let rows = plan.pointee.adapter!.rows(of: value) {
+            let epoch = plan.pointee.cachesDigests && !isCanonical ? DigestEpoch.current : nil
+            sum = rows.sum(cachedIn: epoch) { run in
+                let sum = digest(run, ofTable: plan)
+                return isTooDeep ? nil : sum
+            }
+            return Self.close(sum, count: rows.count)
+        }
         var count = 0
         _ = plan.pointee.adapter!.visit(value) { key, value in
             let word = Self.term(digest(key, plan.inner), at: 0)
@@ -165,5 +173,54 @@ struct Digester {
             return !isTooDeep
         }
         return Self.close(sum, count: count)
+    }
+
+    // MARK: Rows of a large table
+
+    /// What the entries of one row add to their table's digest.
+    @inline(never)
+    mutating func digest(_ run: EntryRun, ofTable plan: PlanPointer) -> UInt64 {
+        withUnsafeTemporaryAllocation(of: UInt64.self, capacity: 2 * run.count) { memory in
+            let keys = memory.baseAddress.unsafelyUnwrapped
+            let values = keys + run.count
+            digest(column: run.keys, run, plan.inner, depth: 0, into: keys)
+            digest(column: run.values, run, plan.pointee.members[1].plan, depth: 0, into: values)
+            var sum: UInt64 = 0
+            for index in 0..<run.count { sum &+= Self.mix(Self.term(keys[index], at: 0) &+ values[index]) }
+            return sum
+        }
+    }
+
+    /// Digests the same field of all entries. So the plan is read once for a row, and the loops over numbers have no branches.
+    @inline(never)
+    private mutating func digest(
+        column first: UnsafeRawPointer, _ run: EntryRun, _ plan: PlanPointer, depth: Int,
+        into words: UnsafeMutablePointer<UInt64>
+    ) {
+        let (count, stride) = (run.count, run.stride)
+        @inline(__always) func fill(_ word: (UnsafeRawPointer) -> UInt64) {
+            for index in 0..<count { words[index] = word(first + index &* stride) }
+        }
+        switch (plan.pointee.kind, plan.pointee.size) {
+        case (.unsigned, 16), (.signed, 16):
+            fill { $0.load(as: UInt64.self) &+ Self.mix($0.load(fromByteOffset: 8, as: UInt64.self)) }
+        case (.unsigned, 8), (.signed, 8): fill { $0.load(as: UInt64.self) }
+        case (.unsigned, 4), (.signed, 4): fill { UInt64($0.load(as: UInt32.self)) }
+        case (.unsigned, 2), (.signed, 2): fill { UInt64($0.load(as: UInt16.self)) }
+        // Each level takes a column's words of the stack.
+        case (.structure, _) where depth < 2:
+            words.initialize(repeating: 0, count: count)
+            withUnsafeTemporaryAllocation(of: UInt64.self, capacity: count) { memory in
+                let part = memory.baseAddress.unsafelyUnwrapped
+                for field in plan.pointee.members {
+                    digest(column: first + field.offset, run, field.plan, depth: depth + 1, into: part)
+                    for index in 0..<count {
+                        let term = Self.mix(part[index] &+ field.key)
+                        words[index] &+= part[index] == 0 ? 0 : term
+                    }
+                }
+            }
+        default: for index in 0..<count { words[index] = digest(first + index &* stride, plan) }
+        }
     }
 }

@@ -143,10 +143,15 @@ struct ValueEncoder {
             let valueBytes = plan.pointee.kind == .set ? 0 : plan.pointee.members[1].plan.pointee.leastBytes
             return spill.pointee.count(count * (max(plan.inner.pointee.leastBytes, 1) + valueBytes))
         }
+        if let spill, spill.pointee.takesStoredOrder, var rows = adapter.rows(of: value) {
+            if spill.pointee.owns(value) { adapter.removeAll(.init(mutating: value)) }
+            return rows.drain {
+                spill.pointee.verify($0, ofTable: plan, levels: levelsLeft) && encode($0, ofTable: plan)
+            }
+        }
         let needsSorting = sorts && count > 1
         var entries: [Range<Int>] = []
         if needsSorting { entries.reserveCapacity(count) }
-        let isOwned = spill?.pointee.owns(value) == true
         func encodeEntry(_ key: UnsafeRawPointer, _ value: UnsafeRawPointer) -> Bool {
             let start = buffer.pointee.count
             guard encodeItem(key, plan.inner), plan.pointee.kind == .set || encode(value, plan.pointee.members[1].plan)
@@ -154,9 +159,22 @@ struct ValueEncoder {
             if needsSorting { entries.append(start..<buffer.pointee.count) }
             return goesOn()
         }
-        let isEncoded = isOwned ? adapter.drain(.init(mutating: value), encodeEntry) : adapter.visit(value, encodeEntry)
+        let isEncoded = adapter.visit(value, encodeEntry)
         if isEncoded, needsSorting { sort(&entries) }
         return isEncoded
+    }
+
+    @inline(never)
+    private mutating func encode(_ run: EntryRun, ofTable plan: PlanPointer) -> Bool {
+        let (key, value) = (plan.inner, plan.pointee.members[1].plan)
+        if key.pointee.isBitwise, value.pointee.isBitwise, key.pointee.size + value.pointee.size == run.stride {
+            buffer.pointee.append(run.keys, count: run.count * run.stride)
+            return goesOn()
+        }
+        for offset in stride(from: 0, to: run.count * run.stride, by: run.stride) {
+            guard encodeItem(run.keys + offset, key), encode(run.values + offset, value), goesOn() else { return false }
+        }
+        return true
     }
 
     /// Sorts the entries at the buffer's end. No key's encoding is a prefix of another's, so this sorts them by key.

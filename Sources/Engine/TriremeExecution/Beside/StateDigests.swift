@@ -12,6 +12,10 @@ final class StateDigests: @unchecked Sendable {
     /// Digests of small entries are about this slow. Others are faster, so the estimate errs low.
     private static let nanosecondsPerByte: UInt64 = 16
 
+    /// What a digest on another thread costs beside its own time: the thread's start, and the pages that writes copy meanwhile. A table that
+    /// has hardly changed would otherwise look cheap enough for a thread every millisecond.
+    private static let threadNanoseconds: UInt64 = 200_000
+
     private struct Shared {
         /// What each partition's last digest took.
         var costs: [UInt64]
@@ -21,10 +25,10 @@ final class StateDigests: @unchecked Sendable {
     private let machines: [AnyStateMachine]
     private let usesThreads: Bool
     private let shared: Mutex<Shared>
-    private let lastCost: Atomic<UInt64> = Atomic(0)
+    private let lastBytes: Atomic<UInt64> = Atomic(0)
 
-    /// Of the state, by the processor time of the last digest that another thread has computed.
-    var estimatedBytes: UInt64 { lastCost.load(ordering: .relaxed) * UInt64(machines.count) / Self.nanosecondsPerByte }
+    /// Of the state, by the last partition that another thread has digested: by its tables' counts, or by the time that it took.
+    var estimatedBytes: UInt64 { lastBytes.load(ordering: .relaxed) * UInt64(machines.count) }
 
     init(_ state: StateMachines, usesThreads: Bool) {
         (machines, self.usesThreads) = (state.machines, usesThreads)
@@ -59,9 +63,10 @@ final class StateDigests: @unchecked Sendable {
     private func start(_ number: UInt64, of partition: Int, _ copy: any FrozenState) -> Bool {
         shared.withLock { $0.sums[number, default: (TimedDigest(0), 0)].running += 1 }
         let isStarted = SideThread.start("trireme-digest") { [self] in
-            let since = trm_thread_cpu_nanoseconds()
-            let digest = TimedDigest(copy.takeDigest(), nanoseconds: trm_thread_cpu_nanoseconds() - since)
-            lastCost.store(digest.nanoseconds, ordering: .relaxed)
+            let (leastBytes, since) = (UInt64(copy.leastBytes), trm_thread_cpu_nanoseconds())
+            let (value, took) = (copy.takeDigest(), trm_thread_cpu_nanoseconds() - since)
+            let digest = TimedDigest(value, nanoseconds: took + Self.threadNanoseconds)
+            lastBytes.store(max(leastBytes, took / Self.nanosecondsPerByte), ordering: .relaxed)
             shared.withLock { shared in
                 shared.costs[partition] = digest.nanoseconds
                 shared.sums[number] = shared.sums[number].map { ($0.digest + digest, $0.running - 1) }

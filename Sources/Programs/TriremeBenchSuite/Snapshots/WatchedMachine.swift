@@ -82,6 +82,7 @@ private final class WatchedCopy: FrozenState {
         return true
     }
     var hasSlowDigest: Bool { state.hasSlowDigest }
+    var leastBytes: Int { state.leastBytes }
     func takeDigest() -> UInt64 { state.takeDigest() }
     func write(to sink: @escaping (UnsafeRawBufferPointer) -> Bool) throws { try state.write(to: sink) }
 }

@@ -1,0 +1,108 @@
+// The entries of a large table in ``HashOrder``, in pages without gaps, and the index that finds them.
+import CTriremeMemory
+
+/// An entry stays where it was appended, so an insertion moves no other one, and old pages keep their digests.
+@usableFromInline struct EntryPages {
+    /// The index has an entry's number, or this and the number of entries with that tag that the ``TableStore`` keeps in its tree.
+    @inlinable static var inTree: UInt32 { 1 << 31 }
+
+    /// Where an entry's bytes are. It is a constant in code that knows the types.
+    @usableFromInline struct Geometry {
+        @usableFromInline let stride: Int
+        /// A page has 2 to this power entries.
+        @usableFromInline let shift: Int
+
+        /// The first write after a copy duplicates a page. That takes about as long for 4 KiB as for 32 entries with references.
+        @inlinable @inline(__always) init<Entry>(of _: Entry.Type) {
+            stride = MemoryLayout<Entry>.stride
+            let fitting = Int.bitWidth - 1 - max(4, 4_096 / stride).leadingZeroBitCount
+            shift = min(fitting, _isPOD(Entry.self) ? 7 : 5)
+        }
+
+        @inlinable @inline(__always) var pageEntries: Int { 1 &<< shift }
+        @inlinable @inline(__always) func place(of number: Int) -> Int { number & (pageEntries &- 1) }
+
+        @inlinable @inline(__always) func entry(_ number: Int, in page: RawRow) -> UnsafeMutableRawPointer {
+            page.elements + place(of: number) &* stride
+        }
+
+        /// Finds an entry. It also starts to load the entry, and the header that a write to it needs.
+        @inlinable @inline(__always) func fetch(_ number: Int, from pages: PageDirectory.Reader)
+            -> UnsafeMutableRawPointer
+        {
+            let page = pages[number &>> shift]
+            let entry = entry(number, in: page)
+            for offset in Swift.stride(from: 0, to: min(stride, 256), by: 64) { trm_prefetch_line(entry + offset) }
+            trm_prefetch_line(entry + min(stride, 256) - 1)
+            page.prefetchHeader()
+            return entry
+        }
+    }
+
+    @usableFromInline var index: TagIndex = TagIndex()
+    @usableFromInline var directory: PageDirectory = PageDirectory()
+    @usableFromInline var count: Int = 0
+
+    @usableFromInline init() {}
+
+    /// The entry may change until the pages are used again.
+    @inlinable @inline(__always) mutating func own<Entry>(_ number: Int, as _: Entry.Type) -> UnsafeMutablePointer<
+        Entry
+    > {
+        let geometry = Geometry(of: Entry.self)
+        let page = TreeRow<Entry>.own(directory.ownLink(to: number &>> geometry.shift))
+        return page.elements(Entry.self) + geometry.place(of: number)
+    }
+
+    /// The last page, with room for at least one more entry. The caller raises its count, and ``count``.
+    @inlinable @inline(__always) mutating func openPage<Entry>(of _: Entry.Type) -> RawRow {
+        let geometry = Geometry(of: Entry.self)
+        if geometry.place(of: count) == 0 { directory.append(TreeRow<Entry>.make(capacity: geometry.pageEntries)) }
+        return TreeRow<Entry>.own(directory.ownLink(to: count &>> geometry.shift))
+    }
+
+    @inlinable @inline(__always) mutating func append<Entry>(_ entry: consuming Entry) {
+        let page = openPage(of: Entry.self)
+        (page.elements(Entry.self) + page.count).initialize(to: entry)
+        page.count &+= 1
+        count &+= 1
+    }
+
+    /// Moves the last entry into the place of one that is no longer initialized. Returns it, unless that place was the last.
+    @inlinable mutating func closeGap<Entry>(at number: Int, as _: Entry.Type) -> UnsafeMutablePointer<Entry>? {
+        let geometry = Geometry(of: Entry.self)
+        count -= 1
+        let gap = number == count ? nil : own(number, as: Entry.self)
+        let page = TreeRow<Entry>.own(directory.ownLink(to: count >> geometry.shift))
+        page.count -= 1
+        gap?.moveInitialize(from: page.elements(Entry.self) + page.count, count: 1)
+        if page.count == 0 { directory.removeLast() }
+        return gap
+    }
+}
+
+/// Walks through ``EntryPages`` in the order of their tags.
+@usableFromInline struct PageCursor {
+    /// So many slots ahead, an entry has time to arrive from memory.
+    private static var prefetchDistance: Int { 12 }
+
+    private let pages: EntryPages
+    private let geometry: EntryPages.Geometry
+    @usableFromInline var tags: TagCursor
+
+    @usableFromInline init(_ pages: EntryPages, _ geometry: EntryPages.Geometry, from tag: UInt32, isBackward: Bool) {
+        (self.pages, self.geometry) = (pages, geometry)
+        tags = TagCursor(pages.index, from: tag, isBackward: isBackward)
+    }
+
+    /// Returns `nil`, and stays where it is, at the end and at a tag whose entries are in the tree.
+    @usableFromInline mutating func next() -> UnsafeMutableRawPointer? {
+        guard let number = tags.current?.value, number < EntryPages.inTree else { return nil }
+        let directory = pages.directory.reader
+        if let later = tags.value(ahead: Self.prefetchDistance), later < EntryPages.inTree {
+            _ = geometry.fetch(Int(later), from: directory)
+        }
+        tags.advance()
+        return geometry.entry(Int(number), in: directory[Int(number) >> geometry.shift])
+    }
+}

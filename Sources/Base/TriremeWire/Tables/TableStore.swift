@@ -1,0 +1,251 @@
+// Where a ``LargeTable`` keeps each entry: in its tree, or in its pages.
+import Glibc
+
+/// A table in ``HashOrder`` gets ``EntryPages`` once it has many entries. Its tree then keeps only the keys that share a tag with another key.
+/// So a key that a client has chosen to collide costs one search in the tree, and a small table has no index to pay for.
+///
+/// Where an entry is depends on past calls, and differs between replicas. Nothing that the store returns depends on that.
+@usableFromInline struct TableStore<Order: KeyOrder, Value> {
+    @usableFromInline typealias Key = Order.Key
+    @usableFromInline typealias Tree = TableTree<Order, Value>
+    @usableFromInline typealias Probe = Tree.Probe
+
+    @usableFromInline struct Entry {
+        @usableFromInline var key: Key
+        @usableFromInline var value: Value
+
+        @inlinable @inline(__always) init(_ key: Key, _ value: consuming Value) {
+            self.key = key
+            self.value = value
+        }
+    }
+
+    /// A table with more entries has pages, and one with fewer has none.
+    @inlinable static var changeover: ClosedRange<Int> { 128...512 }
+    @inlinable @inline(__always) static var geometry: EntryPages.Geometry { .init(of: Entry.self) }
+
+    @usableFromInline var tree: Tree = Tree()
+    /// A row with one ``EntryPages``.
+    @usableFromInline var box: AnyObject?
+
+    @inlinable init() {}
+
+    /// Valid while the store lives and does not change.
+    @inlinable @inline(__always) var pages: UnsafeMutablePointer<EntryPages>? {
+        Order.isByHash ? box.map { RawRow($0).elements(EntryPages.self) } : nil
+    }
+    @inlinable @inline(__always) mutating func ownPages() -> UnsafeMutablePointer<EntryPages> {
+        withUnsafeMutablePointer(to: &box, TreeRow<EntryPages>.own).elements(EntryPages.self)
+    }
+
+    @inlinable var count: Int { withExtendedLifetime(box) { tree.count + (pages?.pointee.count ?? 0) } }
+
+    @inlinable @inline(__always) static func tag(of rank: Order.Rank) -> UInt32 {
+        UInt32(truncatingIfNeeded: (Order.position(of: rank) ?? 0) >> 32)
+    }
+
+    // MARK: Finding
+
+    @usableFromInline enum Place {
+        case nowhere
+        case page(number: Int, UnsafeMutablePointer<Entry>)
+        /// If anywhere.
+        case tree
+    }
+
+    @inlinable @inline(__always) func place(of probe: Probe) -> Place {
+        guard let pages else { return .tree }
+        let (index, directory) = (pages.pointee.index.reader, pages.pointee.directory.reader)
+        guard let number = index[Self.tag(of: probe.rank)] else { return .nowhere }
+        guard number < EntryPages.inTree else { return .tree }
+        let entry = Self.geometry.fetch(Int(number), from: directory).assumingMemoryBound(to: Entry.self)
+        // Keys with the same memory have the same hash, so the stored key need not be hashed.
+        let isIdentical = withUnsafePointer(to: probe.key) { memcmp($0, entry, MemoryLayout<Key>.size) == 0 }
+        return isIdentical || Self.compare(probe, with: entry.pointee.key) == 0
+            ? .page(number: Int(number), entry) : .nowhere
+    }
+
+    @inlinable @inline(never) static func compare(_ probe: Probe, with key: Key) -> Int {
+        Order.compare(probe.rank, probe.key, Order.rank(of: key), key)
+    }
+
+    @inlinable @inline(__always) func value(at probe: Probe) -> Value? {
+        defer { withExtendedLifetime(box) {} }
+        return switch place(of: probe) {
+        case .nowhere: nil
+        case .page(_, let entry): entry.pointee.value
+        case .tree: tree.value(at: probe)
+        }
+    }
+
+    /// Where the key's value may be changed, until the store is used again.
+    @inlinable @inline(__always) mutating func slot(at probe: Probe) -> UnsafeMutablePointer<Value>? {
+        switch place(of: probe) {
+        case .nowhere: nil
+        case .page(let number, _):
+            withUnsafeMutablePointer(to: &ownPages().pointee.own(number, as: Entry.self).pointee.value) { $0 }
+        case .tree: tree.slot(at: probe)
+        }
+    }
+
+    // MARK: Inserting and removing
+
+    /// The key is not in the store.
+    @inlinable mutating func insert(_ value: consuming Value, at probe: Probe) {
+        guard pages != nil else {
+            tree.insert(value, at: probe)
+            if Order.isByHash, tree.count > Self.changeover.upperBound { rearrange(withPages: true) }
+            return
+        }
+        let (pages, tag) = (ownPages(), Self.tag(of: probe.rank))
+        guard pages.pointee.index[tag] == nil, pages.pointee.count < EntryPages.inTree else {
+            return insertIntoTree(value, at: probe)
+        }
+        pages.pointee.index.insert(UInt32(truncatingIfNeeded: pages.pointee.count), for: tag)
+        pages.pointee.append(Entry(probe.key, value))
+    }
+
+    /// An entry of the pages that has the same tag moves to the tree too.
+    @inlinable @inline(never) mutating func insertIntoTree(_ value: consuming Value, at probe: Probe) {
+        let (pages, tag) = (ownPages(), Self.tag(of: probe.rank))
+        tree.insert(value, at: probe)
+        guard let held = pages.pointee.index[tag] else {
+            return pages.pointee.index.insert(EntryPages.inTree + 1, for: tag)
+        }
+        pages.pointee.index.replace(with: max(held, EntryPages.inTree + 1) + 1, for: tag)
+        guard held < EntryPages.inTree else { return }
+        let other = pages.pointee.own(Int(held), as: Entry.self).move()
+        tree.insert(other.value, at: Probe(other.key))
+        Self.closeGap(at: Int(held), in: pages)
+    }
+
+    /// Removes an entry whose value was just moved out of its ``slot(at:)``.
+    @inlinable mutating func removeEmptied(at probe: Probe) {
+        guard pages != nil else { return tree.removeEmptied(at: probe) }
+        let (pages, tag) = (ownPages(), Self.tag(of: probe.rank))
+        guard let held = pages.pointee.index[tag] else { preconditionFailure("a key has changed") }
+        if held > EntryPages.inTree + 1 {
+            pages.pointee.index.replace(with: held - 1, for: tag)
+        } else {
+            pages.pointee.index.remove(tag)
+        }
+        if held < EntryPages.inTree {
+            let entry = pages.pointee.own(Int(held), as: Entry.self)
+            withUnsafeMutablePointer(to: &entry.pointee.key) { _ = $0.deinitialize(count: 1) }
+            Self.closeGap(at: Int(held), in: pages)
+        } else {
+            tree.removeEmptied(at: probe)
+        }
+        if count < Self.changeover.lowerBound { rearrange(withPages: false) }
+    }
+
+    @inlinable static func closeGap(at number: Int, in pages: UnsafeMutablePointer<EntryPages>) {
+        guard let moved = pages.pointee.closeGap(at: number, as: Entry.self) else { return }
+        let tag = tag(of: Order.rank(of: moved.pointee.key))
+        precondition(pages.pointee.index[tag] == UInt32(pages.pointee.count), "a key has changed")
+        pages.pointee.index.replace(with: UInt32(number), for: tag)
+    }
+
+    @inlinable @inline(never) mutating func rearrange(withPages: Bool) {
+        var cursor = StoreCursor(exchange(&self, with: Self()))
+        if withPages {
+            let row = TreeRow<EntryPages>.make(capacity: 1)
+            row.insert(EntryPages(), at: 0)
+            box = row
+        }
+        while let (key, value) = cursor.next() { insert(value, at: Probe(key)) }
+    }
+
+    // MARK: Loading
+
+    /// Moves entries into a store that has no copy. Returns those whose keys it has already.
+    ///
+    /// No caller's types are known here, so each generic call looks them up. The usual entry therefore needs none.
+    mutating func load(_ keys: UnsafeMutablePointer<Key>, _ values: UnsafeMutablePointer<Value>, count added: Int)
+        -> [(key: Key, value: Value)]
+    {
+        guard Order.isByHash, pages != nil || count + added > Self.changeover.upperBound else {
+            return tree.load(keys, values, count: added)
+        }
+        if pages == nil { rearrange(withPages: true) }
+        let (pages, plan, geometry) = (ownPages(), KeyHash.plan(of: Key.self), Self.geometry)
+        let tags = (0..<added).map { UInt32(KeyHash.of(keys + $0, plan) >> 32) }
+        guard let valueOffset = MemoryLayout<Entry>.offset(of: \.value) else { preconditionFailure() }
+        var (page, doubles) = (RawRow?.none, [(key: Key, value: Value)]())
+        for index in 0..<added {
+            if index + 8 < added, case let reader = pages.pointee.index.reader {
+                reader.prefetch(tags[index + 8])
+                reader.prefetchForInsertion(tags[index + 8])
+            }
+            guard pages.pointee.index[tags[index]] == nil, pages.pointee.count < EntryPages.inTree else {
+                let (probe, value) = (Probe((keys + index).move()), (values + index).move())
+                if slot(at: probe) == nil { insert(value, at: probe) } else { doubles.append((probe.key, value)) }
+                page = nil
+                continue
+            }
+            let open = page ?? pages.pointee.openPage(of: Entry.self)
+            let entry = geometry.entry(pages.pointee.count, in: open)
+            entry.moveInitializeMemory(as: Key.self, from: keys + index, count: 1)
+            (entry + valueOffset).moveInitializeMemory(as: Value.self, from: values + index, count: 1)
+            pages.pointee.index.insert(UInt32(pages.pointee.count), for: tags[index])
+            open.count += 1
+            pages.pointee.count += 1
+            page = open.count < geometry.pageEntries ? open : nil
+        }
+        return doubles
+    }
+
+    // MARK: Prefetching
+
+    @inlinable @inline(__always) func prefetch(_ probe: Probe, entry wantsEntry: Bool) {
+        defer { withExtendedLifetime(box) {} }
+        guard let pages else { return tree.prefetch(probe, entry: wantsEntry) }
+        let (index, directory, tag) = (
+            pages.pointee.index.reader, pages.pointee.directory.reader, Self.tag(of: probe.rank)
+        )
+        guard wantsEntry else { return index.prefetch(tag) }
+        guard let number = index[tag] else { return index.prefetchForInsertion(tag) }
+        if number < EntryPages.inTree { _ = Self.geometry.fetch(Int(number), from: directory) }
+    }
+}
+
+// A shared row never changes.
+extension TableStore: @unchecked Sendable where Key: Sendable, Value: Sendable {}
+
+/// Walks through a ``TableStore`` in the table's order, or against it.
+@usableFromInline struct StoreCursor<Order: KeyOrder, Value> {
+    @usableFromInline typealias Store = TableStore<Order, Value>
+
+    @usableFromInline var tree: TableCursor<Order, Value>
+    @usableFromInline var pages: PageCursor?
+
+    /// - Parameter start: the first key to give, if the store has it.
+    @inlinable init(_ store: Store, from start: Store.Probe? = nil, isBackward: Bool = false) {
+        tree = TableCursor(store.tree, from: start, isBackward: isBackward)
+        defer { withExtendedLifetime(store) {} }
+        guard let all = store.pages?.pointee else { return }
+        let tag = start.map { Store.tag(of: $0.rank) } ?? (isBackward ? .max : 0)
+        pages = PageCursor(all, Store.geometry, from: tag, isBackward: isBackward)
+        guard let start, let number = all.index[tag], number < EntryPages.inTree else { return }
+        let entry = Store.geometry.fetch(Int(number), from: all.directory.reader).assumingMemoryBound(
+            to: Store.Entry.self)
+        if case let order = Store.compare(start, with: entry.pointee.key), isBackward ? order < 0 : order > 0 {
+            pages?.tags.advance()
+        }
+    }
+
+    @inlinable @inline(__always) mutating func next() -> (key: Order.Key, value: Value)? {
+        defer { withExtendedLifetime(self) {} }
+        guard Order.isByHash, pages != nil else { return tree.next().map { ($0.pointee.key, $0.pointee.payload) } }
+        while true {
+            if let entry = pages?.next()?.assumingMemoryBound(to: Store.Entry.self) {
+                return (entry.pointee.key, entry.pointee.value)
+            }
+            guard let tag = pages?.tags.current?.tag else { return nil }
+            if let item = tree.next(where: { Store.tag(of: $0.pointee.rank) == tag }) {
+                return (item.pointee.key, item.pointee.payload)
+            }
+            pages?.tags.advance()
+        }
+    }
+}

@@ -1,0 +1,179 @@
+// A `LargeDictionary` that is large enough for pages, beside a simple model; and the digests that its rows cache.
+import Synchronization
+import Testing
+import TriremeStateMachine
+import TriremeWire
+
+private let step: UInt64 = 0x9E37_79B9_7F4A_7C15
+
+private func mix(_ word: UInt64) -> UInt64 {
+    var word = (word ^ word >> 30) &* 0xBF58_476D_1CE4_E5B9
+    word = (word ^ word >> 27) &* 0x94D0_49BB_1331_11EB
+    return word ^ word >> 31
+}
+
+private func unmix(_ word: UInt64) -> UInt64 {
+    var word = (word ^ word >> 31 ^ word >> 62) &* 0x3196_42B2_D24D_8EC3
+    word = (word ^ word >> 27 ^ word >> 54) &* 0x96DE_1B17_3F11_9089
+    return word ^ word >> 30 ^ word >> 60
+}
+
+/// A client can choose a key for any hash.
+private func key(hash: UInt64, high: UInt64 = 0) -> UInt128 {
+    UInt128(high) << 64 | UInt128(unmix(hash) &- step &- mix(high))
+}
+
+/// The order of the first release with large tables: by the hash, and then by the key's bytes.
+private func place(_ key: UInt128) -> (UInt64, UInt128) {
+    (mix(UInt64(truncatingIfNeeded: key) &+ mix(UInt64(key >> 64)) &+ step), key.byteSwapped)
+}
+
+/// Counts how often a digest or a snapshot reads it.
+private struct Watched: WireRepresentable {
+    static let reads = Atomic(0)
+    var number: Int
+
+    var representation: Int {
+        Self.reads.add(1, ordering: .relaxed)
+        return number
+    }
+    init(representation: Int) { number = representation }
+}
+
+@Suite(.serialized) struct PagedTableTests {
+    enum Keys: CaseIterable { case spread, neighbouringTags, sharedTags, extremeTags }
+
+    private func keys(_ kind: Keys, _ dice: inout Seeded) -> [UInt128] {
+        (0..<3_000 as Range<UInt64>).map { number in
+            switch kind {
+            case .spread: UInt128(number)
+            case .neighbouringTags: key(hash: (0x1234_0000 + number) << 32)
+            case .sharedTags:
+                key(hash: mix(number % 1_500) & ~0xFFFF_FFFF | dice.next() % 2, high: number)
+            case .extremeTags: key(hash: number % 2 == 0 ? number << 31 : ~(number / 2 << 32))
+            }
+        }
+    }
+
+    private func snapshot<Value>(of value: Value, isOrdered: Bool = false) throws -> [UInt8] {
+        var (value, bytes) = (value, [UInt8]())
+        try Wire<Value>().write(consuming: &value, isOrdered: isOrdered) {
+            bytes += $0
+            return true
+        }
+        return bytes
+    }
+
+    /// The table gets pages and loses them twice, while copies of it live on.
+    @Test(arguments: Keys.allCases) func itBehavesLikeItsModel(with kind: Keys) throws {
+        var dice = Seeded(state: 1)
+        let keys = keys(kind, &dice)
+        var (table, model) = (LargeDictionary<UInt128, String>(), [UInt128: String]())
+        var copies = [(table, model)]
+        for round in 0..<4 {
+            for (step, key) in keys.shuffled(using: &dice).dropLast(40).enumerated() {
+                let value = round % 2 == 0 ? "a value that is not inline \(step)" : nil
+                (table[key], model[key]) = (value, value)
+                let other = keys[Int(dice.next() % 3_000)]
+                _ = (table[other]?.append("!"), model[other]?.append("!"))
+                guard step % 740 == 739 else { continue }
+                copies.append((table, model))
+                #expect(try Wire().digest(of: table) == Wire().digest(of: model))
+            }
+        }
+        for (table, model) in copies {
+            let order = model.keys.map { ($0, place($0)) }.sorted { $0.1 < $1.1 }.map(\.0)
+            #expect(Array(table.keys) == order && table.reversed().map(\.key) == order.reversed())
+            #expect(table.count == model.count && keys.allSatisfy { table[$0] == model[$0] })
+            for key in keys.shuffled(using: &dice).prefix(12) {
+                let first = order.firstIndex { place($0) >= place(key) } ?? order.count
+                let end = first + (model[key] == nil ? 0 : 1)
+                #expect(table.entries(from: key).prefix(5).map(\.key) == Array(order[first...].prefix(5)))
+                #expect(table.entries(downFrom: key).prefix(5).map(\.key) == order[..<end].suffix(5).reversed())
+            }
+            var reader = SnapshotReader(try snapshot(of: table))
+            #expect(try Wire().read(from: &reader) == table)
+        }
+    }
+
+    @Test func theUsualKeysHashAsTheirDigestsDo() throws {
+        func check<Key: Hashable>(_ keys: Key...) throws {
+            for key in keys { #expect(try HashOrder.rank(of: key) == Wire().digest(of: key)) }
+        }
+        try check(0, -7, Int.max)
+        try check(UInt64.max, 5)
+        try check(Int32(-7), .max)
+        try check(UInt32.max)
+        try check(Int128(-7), .max)
+        try check(UInt128.max, 1 << 64)
+        try check("", "a text of more than eight bytes", "caf\u{E9}")
+    }
+
+    /// Its directory grows a second level, and loses it again.
+    @Test func removalsGiveTheMemoryBack() {
+        final class Box {}
+        var table = LargeDictionary(uniqueKeysWithValues: (0..<9_000).map { ($0, Box()) })
+        weak let (removed, kept) = (table[8], table[8_999])
+        for key in 0..<8_400 { table[key] = nil }
+        #expect(removed == nil && kept != nil && table.keys.sorted() == Array(8_400..<9_000))
+        table[8_999] = nil
+        #expect(kept == nil)
+    }
+
+    @Test func anEarlierReleaseGetsTheTablesOrder() throws {
+        let table = LargeDictionary(uniqueKeysWithValues: (0..<2_000).map { ($0, ()) })
+        func stored(_ bytes: [UInt8]) -> [Int] {
+            bytes.suffix(16_000).withUnsafeBytes { bytes in
+                (0..<2_000).map { bytes.loadUnaligned(fromByteOffset: 8 * $0, as: Int.self) }
+            }
+        }
+        #expect(try stored(snapshot(of: table, isOrdered: true)) == Array(table.keys))
+        #expect(try stored(snapshot(of: table)).suffix(1_000) == Array(1_000..<2_000).suffix(1_000))
+    }
+
+    private func digestsOnlyWhatHasChanged<Order: KeyOrder>(_: Order.Type) throws where Order.Key == Int {
+        var model = Dictionary(uniqueKeysWithValues: (0..<5_000).map { ($0, $0) })
+        var table = LargeTable<Order, Watched>(
+            uniqueKeysWithValues: (0..<5_000).map { ($0, .init(representation: $0)) })
+        let (copy, before) = (table, try Wire().digest(of: table))
+        (table[7], table[4_000], table[5_000]) = (.init(representation: 1), nil, .init(representation: 2))
+        (model[7], model[4_000], model[5_000]) = (1, nil, 2)
+        Watched.reads.store(0, ordering: .relaxed)
+        #expect(try Wire().digest(of: table) == Wire().digest(of: model) && Wire().digest(of: copy) == before)
+        #expect((1...512).contains(Watched.reads.load(ordering: .relaxed)))
+    }
+
+    @Test func aDigestReadsOnlyWhatHasChanged() throws {
+        try digestsOnlyWhatHasChanged(HashOrder<Int>.self)
+        try digestsOnlyWhatHasChanged(AscendingOrder<Int>.self)
+    }
+
+    @Test func aValueWithAClassIsReadEachTime() throws {
+        final class Shared: WireRepresentable {
+            var representation: Int
+            init(representation: Int) { self.representation = representation }
+        }
+        let table: LargeDictionary = [1: Shared(representation: 1)]
+        let before = try Wire().digest(of: table)
+        table[1]?.representation = 2
+        #expect(try Wire().digest(of: table) != before)
+    }
+
+    @Test func aSnapshotFindsABitThatHasFlippedUnderACachedDigest() throws {
+        var table = LargeDictionary(uniqueKeysWithValues: (0..<2_000).map { ($0, $0) })
+        let value = withUnsafeMutablePointer(to: &table[1_500, default: 0]) { $0 }
+        let before = try Wire().digest(of: table)
+        value.pointee ^= 4
+        #expect(try Wire().digest(of: table) == before)
+        let error = #expect(throws: WireError.self) { try snapshot(of: table) }
+        #expect(error?.description.contains("has changed in memory without a command") == true)
+        #expect(try Wire().digest(of: table) != before, "the replicas now find the difference")
+    }
+
+    @Test func aSnapshotWithOneKeyTwiceIsRefused() throws {
+        var bytes = try snapshot(of: LargeDictionary(uniqueKeysWithValues: (0..<2_000).map { ($0, ()) }))
+        bytes.replaceSubrange((bytes.count - 8)..., with: bytes.dropLast(800).suffix(8))
+        var reader = SnapshotReader(bytes)
+        #expect(throws: WireError.self) { try Wire<LargeDictionary<Int, Void>>().read(from: &reader) }
+    }
+}
