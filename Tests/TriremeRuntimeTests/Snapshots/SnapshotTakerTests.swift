@@ -94,6 +94,14 @@ import TriremeStorage
         #expect(length == 3_000_000 && bench.taker.inFlight == nil && !bench.begin())
     }
 
+    /// The schedule would take a turn for each 64 KiB.
+    @Test func aSnapshotThatSomebodyWaitsForUsesAnIdleDisk() throws {
+        let bench = try Bench(Sevens(12 << 20))
+        _ = bench.taker.noteDamaged()
+        #expect(bench.begin())
+        #expect(try #require(bench.finish()) < 96)
+    }
+
     @Test func aSnapshotThatThrowsIsGivenUpAndTriedAgainAfterASecond() throws {
         let application = Throwing()
         let bench = try Bench(application)

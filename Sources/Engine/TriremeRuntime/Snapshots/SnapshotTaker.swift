@@ -35,6 +35,7 @@ package struct SnapshotTaker {
     private var resumeAt: UInt64 = 0
     private var estimate = SnapshotEstimate()
     private var times = BlockTimes()
+    private var haste: SnapshotHaste = SnapshotHaste()
     /// Of the feeds' entries in it.
     private var entryBytes: UInt64 = 0
     /// The log's end when the last one was taken, and when the one before was, in case this one fails.
@@ -214,6 +215,7 @@ package struct SnapshotTaker {
         large.endWait()
         (takenBefore, takenAt) = (takenAt, log.endOffset)
         inFlight = (slot, cut)
+        haste = SnapshotHaste(isForOthers: isForOthers, ownsDisk: settings.diskSharers == nil, logEnd: log.endOffset)
         guard exchange(&isForOthers, with: false) || log.device.isDurable else { return false }
         // Without a disk no pace goes on from there.
         core.note(.limitsRelease(log.device.isDurable))
@@ -242,7 +244,7 @@ package struct SnapshotTaker {
 
     /// Execution has to wait until the snapshot has taken what was set aside for it.
     var holdsExecution: Bool { isTaking && application.snapshotBacklogBytes > Self.backlogBytesMaximum }
-    private var isUrgent: Bool { application.snapshotBacklogBytes > Self.hurryBacklogBytes }
+    private var isUrgent: Bool { application.snapshotBacklogBytes > Self.hurryBacklogBytes || haste.isOn }
 
     /// What only a durable snapshot gives back, as far as it is free.
     private func roomLeft<Device: StorageDevice & ~Copyable>(
@@ -278,7 +280,7 @@ package struct SnapshotTaker {
         schedule.note(left)
         let mayGoOn = now >= resumeAt || isPressed || schedule.isHurried(left)
         var bytesLeft = mayGoOn ? Int(schedule.turnBytes(now: now, left, isUrgent: isPressed)) : 0
-        pace.writes.noteSnapshot(isLate: bytesLeft >= SnapshotSchedule.turnBytes, now: now)
+        pace.writes.noteSnapshot(isLate: bytesLeft >= SnapshotSchedule.turnBytes && !haste.isOn, now: now)
         while bytesLeft > 0, let room = log.snapshotRoom {
             let piece = UnsafeMutableRawBufferPointer(rebasing: room[..<min(bytesLeft, room.count)])
             let (bytes, isFinished): (Int, Bool)
@@ -318,10 +320,11 @@ package struct SnapshotTaker {
     ) {
         guard let took = times.note(log.snapshotBlocks, now: now) else { return }
         pace.writes.tookBlock(nanoseconds: took)
+        haste.noteBlock(bytes: log.snapshotBlockBytes, isAskedFor: trigger.isAskedFor(core), logEnd: log.endOffset)
         let free = log.freeBytes
         let isHurried =
             schedule.isHurried(roomLeft(core, store, log)) || free <= log.usableBytes / 4
-            || pace.writes.isBinding(now: now)
+            || pace.writes.isBinding(now: now) || haste.isOn
         resumeAt = now + (isHurried ? 0 : took * (free > log.usableBytes / 2 ? 3 : 1))
     }
 
