@@ -21,6 +21,19 @@ public struct RemoteService<Service: ReplicatedService>: ServiceEndpoint {
     }
 
     /// Submits a command, again if need be, and waits for its reply. It is executed once at most, and not after the deadline.
+    @inlinable @discardableResult public func submit(
+        _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
+    ) async throws(TriremeError) -> Service.Reply {
+        let bytes = coder.wires.command.encode(command)
+        let reply: [UInt8]
+        do { reply = try await raw.submitWithPosition(bytes, deadline: deadline, timeout: timeout).reply } catch {
+            throw coder.explain(error, of: bytes)
+        }
+        if let quick = reply.withUnsafeBytes({ coder.wires.reply.value(from: $0) }) { return quick }
+        return try coder.reply(reply, to: bytes)
+    }
+
+    /// Submits a command, again if need be, and waits for its reply. It is executed once at most, and not after the deadline.
     /// It also returns the position at which the command was executed.
     public func submitWithPosition(
         _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil

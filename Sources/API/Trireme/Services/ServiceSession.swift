@@ -11,7 +11,7 @@ public struct ServiceSession<Service: ReplicatedService>: Sendable {
 
     /// The same session in the raw layer.
     public let raw: Session
-    let coder: ServiceCoder<Service>
+    @usableFromInline let coder: ServiceCoder<Service>
 
     /// The service sees its ``SessionID/number`` in the context.
     public var id: SessionID { raw.id }
@@ -20,11 +20,27 @@ public struct ServiceSession<Service: ReplicatedService>: Sendable {
     public func use(_ replicas: [ServiceReplica<Service>]) throws(TriremeError) { try raw.use(replicas.map(\.raw)) }
 
     /// Submits a command, again if need be, and waits for its reply. It is executed once at most, and not after the deadline.
-    @discardableResult public func submit(
+    @inlinable @discardableResult public func submit(
         _ command: Service.Command, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
         timeout: Duration? = nil
     ) async throws(TriremeError) -> Service.Reply {
-        try await submitWithPosition(command, deadline: deadline, durability: durability, timeout: timeout).reply
+        let bytes = coder.wires.command.encode(command)
+        guard let attempt = raw.beginAttempt(bytes, deadline: deadline, durability: durability, timeout: timeout) else {
+            return try await submitWithPosition(command, deadline: deadline, durability: durability, timeout: timeout)
+                .reply
+        }
+        await attempt.submission.run()
+        var quick: Service.Reply?
+        try? attempt.submission.withReply { quick = coder.wires.reply.value(from: $0) }
+        guard let quick else { return try await finish(attempt) }
+        raw.end(attempt)
+        return quick
+    }
+
+    @usableFromInline func finish(_ attempt: Session.Attempt) async throws(TriremeError) -> Service.Reply {
+        try await coder.reply(to: attempt.submission.command) { () throws(TriremeError) in try await raw.finish(attempt)
+        }
+        .reply
     }
 
     /// As ``submit(_:deadline:durability:timeout:)``, and with the position at which the command was executed.

@@ -102,6 +102,16 @@ public final class Session: Sendable {
     public func submitWithPosition(
         _ command: [UInt8], deadline: Deadline? = nil, durability: ReplyDurability = .quorum, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
+        guard let attempt = beginAttempt(command, deadline: deadline, durability: durability, timeout: timeout) else {
+            return try await submitWhenPossible(command, deadline: deadline, durability: durability, timeout: timeout)
+        }
+        await attempt.submission.run()
+        return try await finish(attempt)
+    }
+
+    private func submitWhenPossible(
+        _ command: [UInt8], deadline: Deadline?, durability: ReplyDurability, timeout: Duration?
+    ) async throws(TriremeError) -> Submission.Reply {
         var backoff = Backoff(timeout: timeout)
         while true {
             if let request = try? prepare(command, deadline: deadline) {
@@ -142,14 +152,83 @@ public final class Session: Sendable {
                 "the request is of session \(request.session.id), and this is \(id): submit it to the one that prepared it"
             )
         }
-        let hasLeftBefore = request.wasSubmitted.set()
+        return try await send(
+            request, isInDoubt: request.wasSubmitted.set(), durability: durability, backoff: Backoff(timeout: timeout))
+    }
+
+    private func send(
+        _ request: Request, isInDoubt: Bool, durability: ReplyDurability, backoff: Backoff,
+        after failure: (Replica, TriremeError)? = nil
+    ) async throws(TriremeError) -> Submission.Reply {
         defer { withExtendedLifetime(request) {} }
-        return try await send(isInDoubt: hasLeftBefore, timeout: timeout) {
+        return try await send(isInDoubt: isInDoubt, backoff: backoff, after: failure) {
             (replica, oldest, timeLeft) throws(TriremeError) in
             try await replica.submitWithPosition(
                 request.command, id: CommandID(session: id, number: request.number, oldestUnanswered: oldest),
                 deadline: request.deadline, durability: durability,
                 timeout: timeLeft)
+        }
+    }
+
+    // MARK: The first attempt
+
+    /// Most commands need only one attempt. That needs no ``Request``, and its caller suspends once, as for a command without a session.
+    @usableFromInline struct Attempt {
+        @usableFromInline let submission: Submission
+        fileprivate let replica: Replica
+        fileprivate let number: UInt64
+        fileprivate let deadline: Deadline?
+        fileprivate let durability: ReplyDurability
+        fileprivate let backoff: Backoff
+    }
+
+    /// Returns `nil` if the session or its replica takes no command now. Otherwise run the submission, and then call ``end(_:)`` or ``finish(_:)``.
+    @usableFromInline func beginAttempt(
+        _ command: [UInt8], deadline: Deadline?, durability: ReplyDurability, timeout: Duration?
+    ) -> Attempt? {
+        let backoff = Backoff(timeout: timeout)
+        let taken: (id: CommandID, replica: Replica)? = state.withLock { state in
+            guard let id = state.numbers.next else { return nil }
+            state.numbers.noteSubmitted()
+            state.inFlight += 1
+            return (id, state.current)
+        }
+        guard let (id, replica) = taken else { return nil }
+        guard
+            let submission = try? replica.submission(
+                command, id: id, deadline: deadline, durability: durability, whenFull: .wait, timeout: timeout)
+        else {
+            release(id.number)
+            return nil
+        }
+        return Attempt(
+            submission: submission, replica: replica, number: id.number, deadline: deadline, durability: durability,
+            backoff: backoff)
+    }
+
+    /// The caller has taken the reply.
+    @usableFromInline func end(_ attempt: Attempt) { release(attempt.number) }
+
+    /// Returns the reply, after further attempts if this one has failed.
+    @usableFromInline func finish(_ attempt: Attempt) async throws(TriremeError) -> (
+        reply: [UInt8], position: CommandPosition
+    ) {
+        defer { end(attempt) }
+        do {
+            return (try attempt.submission.reply(), attempt.submission.position(at: attempt.replica))
+        } catch {
+            let request = Request(
+                attempt.submission.command, number: attempt.number, deadline: attempt.deadline, session: self)
+            return try await send(
+                request, isInDoubt: false, durability: attempt.durability, backoff: attempt.backoff,
+                after: (attempt.replica, error))
+        }
+    }
+
+    private func release(_ number: UInt64) {
+        state.withLock { state in
+            state.numbers.noteAnswered(number)
+            state.inFlight -= 1
         }
     }
 
@@ -172,7 +251,8 @@ public final class Session: Sendable {
     }
 
     private func control(_ control: SessionControl, timeout: Duration?) async throws(TriremeError) {
-        _ = try await send(isInDoubt: nil, timeout: timeout) { (replica, oldest, timeLeft) throws(TriremeError) in
+        _ = try await send(isInDoubt: nil, backoff: Backoff(timeout: timeout)) {
+            (replica, oldest, timeLeft) throws(TriremeError) in
             try await replica.submit(
                 control, for: CommandID(session: id, number: oldest, oldestUnanswered: oldest), timeout: timeLeft)
         }
@@ -182,18 +262,21 @@ public final class Session: Sendable {
 
     /// Tries the replicas in turn.
     ///
-    /// - Parameter isInDoubt: whether an earlier copy may have been executed; `nil` where that does not matter.
+    /// - Parameters:
+    ///   - isInDoubt: whether an earlier copy may have been executed; `nil` where that does not matter.
+    ///   - failure: of an attempt that the caller has made.
     private func send(
-        isInDoubt: Bool?, timeout: Duration?,
+        isInDoubt: Bool?, backoff: Backoff, after failure: (Replica, TriremeError)? = nil,
         _ attempt: (Replica, _ oldestUnanswered: UInt64, _ timeLeft: Duration?) async throws(TriremeError) ->
             Submission.Reply
     ) async throws(TriremeError) -> Submission.Reply {
-        var (isInDoubt, backoff, failures) = (isInDoubt, Backoff(timeout: timeout), 0)
+        var (isInDoubt, backoff, failure, failures) = (isInDoubt, backoff, failure, 0)
         state.withLock { $0.inFlight += 1 }
         defer { state.withLock { $0.inFlight -= 1 } }
         while true {
-            let (replica, oldest) = state.withLock { ($0.current, $0.numbers.oldestUnanswered) }
-            do {
+            let (replica, oldest) = state.withLock { (failure?.0 ?? $0.current, $0.numbers.oldestUnanswered) }
+            do throws(TriremeError) {
+                if let (_, error) = failure.take() { throw error }
                 return try await attempt(replica, oldest, backoff.timeLeft)
             } catch {
                 if error.code == .outcomeUnknown, isInDoubt != nil { isInDoubt = true }

@@ -6,7 +6,7 @@ import TriremeClientProtocol
 final class Call: Sendable {
     typealias Reply = (reply: [UInt8], position: CommandPosition)
     private struct State {
-        var waiter: CheckedContinuation<Result<Reply, TriremeError>, Never>?
+        var waiter: UnsafeContinuation<Result<Reply, TriremeError>, Never>?
         var result: Result<Reply, TriremeError>?
         var isSubmitted: Bool = false
     }
@@ -37,7 +37,7 @@ final class Call: Sendable {
     /// - Parameter start: is not called for a task that was cancelled before.
     func reply(start: () -> Void) async throws(TriremeError) -> Reply {
         try await withTaskCancellationHandler {
-            await withCheckedContinuation { waiter in
+            await withUnsafeContinuation { waiter in
                 let early = state.withLock { state in
                     if state.result == nil { state.waiter = waiter }
                     return state.result
