@@ -159,13 +159,20 @@ private struct Watched: WireRepresentable {
         #expect(try Wire().digest(of: table) != before)
     }
 
-    @Test func aSnapshotFindsABitThatHasFlippedUnderACachedDigest() throws {
+    @Test(arguments: 0..<3) func aSnapshotFindsABitThatHasFlippedUnderACachedDigest(way: Int) throws {
         var table = LargeDictionary(uniqueKeysWithValues: (0..<2_000).map { ($0, $0) })
         let value = withUnsafeMutablePointer(to: &table[1_500, default: 0]) { $0 }
         let before = try Wire().digest(of: table)
         value.pointee ^= 4
         #expect(try Wire().digest(of: table) == before)
-        let error = #expect(throws: WireError.self) { try snapshot(of: table) }
+        let error = #expect(throws: WireError.self) {
+            var writer = SnapshotWriter()
+            if way == 2 {
+                try Wire().write(table, to: &writer)
+            } else {
+                _ = try snapshot(of: table, isOrdered: way == 1)
+            }
+        }
         #expect(error?.description.contains("has changed in memory without a command") == true)
         #expect(try Wire().digest(of: table) != before, "the replicas now find the difference")
     }

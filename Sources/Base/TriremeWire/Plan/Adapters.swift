@@ -12,6 +12,8 @@ class Adapter {
     /// The memory of an array's elements, which is valid as long as the array is.
     func elements(of value: UnsafeRawPointer) -> (start: UnsafeRawPointer?, count: Int) { (nil, 0) }
     func visit(_ value: UnsafeRawPointer, _ body: Visit) -> Bool { false }
+    /// The same for a value that nobody needs afterwards. It may give its memory back meanwhile.
+    func drain(_ value: UnsafeMutableRawPointer, _ body: Visit) -> Bool { visit(value, body) }
     /// A large table's entries as they are stored. `nil` for other values, and where ``visit(_:_:)`` gives other keys than are stored.
     func rows(of value: UnsafeRawPointer) -> TableRows? { nil }
     /// Empties a large table.

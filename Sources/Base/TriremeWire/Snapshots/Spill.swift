@@ -11,8 +11,6 @@ struct Spill {
     private(set) var byteCount: Int = 0
     /// Whether a large table's entries may come as they are stored, and not in the table's order.
     var takesStoredOrder: Bool = true
-    /// Whether an entry differs from what it was when its row was last digested, although no call has changed it.
-    private(set) var hasFoundDamage: Bool = false
 
     /// - Parameters:
     ///   - sink: `nil` to count the bytes.
@@ -24,16 +22,6 @@ struct Spill {
     var onlyCounts: Bool { sink == nil }
     func owns(_ value: UnsafeRawPointer) -> Bool {
         owned.baseAddress.map { (0..<owned.count).contains(value - $0) } ?? false
-    }
-
-    /// Periodic digests do not read a row that has not changed. So each snapshot checks the row's cached digest, before it stores the row.
-    mutating func verify(_ run: EntryRun, ofTable plan: PlanPointer, levels: Int) -> Bool {
-        guard !onlyCounts, let cached = run.row.digest(in: DigestEpoch.current) else { return true }
-        var digester = Digester(levels: levels)
-        guard digester.digest(run, ofTable: plan) != cached, !digester.isTooDeep else { return true }
-        DigestEpoch.advance()
-        hasFoundDamage = true
-        return false
     }
 
     mutating func count(_ bytes: Int) -> Bool {

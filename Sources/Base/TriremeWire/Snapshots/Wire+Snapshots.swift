@@ -19,22 +19,30 @@ extension Wire {
     /// - Parameter sorts: equal values then give equal bytes in every process.
     package func write(_ value: Value, to writer: inout SnapshotWriter, sorts: Bool) throws {
         var buffer = WireBuffer()
-        var isEncoded = false
+        var (isEncoded, hasFoundDamage) = (false, false)
         try Nesting.deepen { levels in
             buffer.count = 0
             return withUnsafeMutablePointer(to: &buffer) { buffer in
                 var encoder = ValueEncoder(into: buffer, levels: levels, sorts: sorts)
+                encoder.verifies = true
                 isEncoded = withUnsafePointer(to: value) { encoder.encodeItem($0, plan) }
+                hasFoundDamage = encoder.hasFoundDamage
                 return !encoder.isTooDeep
             }
         }
-        guard isEncoded else { throw Self.tooLong }
+        guard isEncoded else { throw hasFoundDamage ? Self.damaged : Self.tooLong }
         try writeHeader(valueBytes: buffer.count, to: &writer)
         try buffer.withBytes { try writer.write($0) }
     }
 
     private static var tooLong: WireError {
         WireError("\(Value.self) has a string or a collection that is longer than \(UInt32.max); split it")
+    }
+
+    private static var damaged: WireError {
+        WireError(
+            "an entry of a table in \(Value.self) has changed in memory without a command; check the host's memory and the service's "
+                + "unsafe code, and whether trireme status says that this replica's state differs")
     }
 
     private func writeHeader(valueBytes: Int, to writer: inout SnapshotWriter) throws {
@@ -65,7 +73,7 @@ extension Wire {
     /// Takes about as long as encoding so many bytes.
     package func isLonger(_ value: Value, than bytes: Int) -> Bool {
         var spill = Spill(limitBytes: bytes)
-        return withUnsafePointer(to: value) { encode($0, levels: Nesting.limit, to: &spill) } != true
+        return withUnsafePointer(to: value) { encode($0, levels: Nesting.limit, to: &spill) } != .whole
     }
 
     /// What the entries of the value's own dictionaries take at least, also of those in its structs.
@@ -82,46 +90,44 @@ extension Wire {
     /// Gives the bytes of ``write(_:to:)`` to `sink` in pieces, until that returns false. It empties the value's tables as it goes.
     ///
     /// - Parameter isOrdered: whether tables keep their order, as releases before cluster version 20 need to load them quickly. That is
-    ///   slower, and empties no table.
+    ///   slower, and a table with pages then gives its memory back only at its end.
     package func write(
         consuming value: inout Value, isOrdered: Bool = false, to sink: @escaping (UnsafeRawBufferPointer) -> Bool
     ) throws {
         try withUnsafeMutablePointer(to: &value) { value in
-            var (counter, isEncoded, neededLevels) = (Spill(), Bool?.none, 0)
+            var (counter, outcome, neededLevels) = (Spill(), SpillOutcome.whole, 0)
             // The length stands in front.
             try Nesting.deepen { levels in
                 (counter, neededLevels) = (Spill(), levels)
-                isEncoded = encode(value, levels: levels, to: &counter)
-                return isEncoded != nil
+                outcome = encode(value, levels: levels, to: &counter)
+                return outcome != .tooDeep
             }
-            guard isEncoded == true else { throw Self.tooLong }
+            guard outcome == .whole else { throw Self.tooLong }
             var header = SnapshotWriter(capacity: 1)
             try writeHeader(valueBytes: counter.byteCount, to: &header)
             var spill = Spill(to: sink, owned: .init(start: value, count: MemoryLayout<Value>.size))
             spill.takesStoredOrder = !isOrdered
             guard header.withBytes(sink) else { return }
             try Nesting.deepen { levels in
-                if levels == neededLevels { _ = encode(value, levels: levels, to: &spill) }
+                if levels == neededLevels { outcome = encode(value, levels: levels, to: &spill) }
                 return levels == neededLevels
             }
-            if spill.hasFoundDamage {
-                throw WireError(
-                    "an entry of a table in \(Value.self) has changed in memory without a command; restart this replica, which "
-                        + "loads its last snapshot, and check the host's memory and the service's unsafe code")
-            }
+            if outcome == .damaged { throw Self.damaged }
             guard spill.byteCount != counter.byteCount else { return }
             throw WireError(
                 "\(Value.self) has changed while it was written; let each representation follow from its value alone")
         }
     }
 
-    /// Returns whether all bytes were taken; `nil` where the value needs more levels.
-    private func encode(_ value: UnsafeRawPointer, levels: Int, to spill: UnsafeMutablePointer<Spill>) -> Bool? {
+    private enum SpillOutcome { case whole, cutShort, tooDeep, damaged }
+
+    private func encode(_ value: UnsafeRawPointer, levels: Int, to spill: UnsafeMutablePointer<Spill>) -> SpillOutcome {
         var buffer = WireBuffer()
         return withUnsafeMutablePointer(to: &buffer) { buffer in
             var encoder = ValueEncoder(into: buffer, levels: levels, sorts: false, spill: spill)
+            encoder.verifies = !spill.pointee.onlyCounts
             let isEncoded = encoder.encodeItem(value, plan) && spill.pointee.empty(&buffer.pointee)
-            return encoder.isTooDeep ? nil : isEncoded
+            return encoder.isTooDeep ? .tooDeep : encoder.hasFoundDamage ? .damaged : isEncoded ? .whole : .cutShort
         }
     }
 

@@ -54,6 +54,16 @@ private final class TableAdapter<Order: KeyOrder, Value>: Adapter {
 
     override func visit(_ value: UnsafeRawPointer, _ body: Visit) -> Bool {
         var entries = value.assumingMemoryBound(to: Table.self).pointee.makeIterator()
+        return finish(&entries, body)
+    }
+
+    override func drain(_ value: UnsafeMutableRawPointer, _ body: Visit) -> Bool {
+        var entries = value.assumingMemoryBound(to: Table.self).pointee.makeIterator()
+        removeAll(value)
+        return finish(&entries, body)
+    }
+
+    private func finish(_ entries: inout Table.Entries, _ body: Visit) -> Bool {
         defer { withExtendedLifetime(entries) {} }
         guard entries.spellings == nil else {
             while let (key, value) = entries.next() {

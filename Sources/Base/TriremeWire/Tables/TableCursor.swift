@@ -1,6 +1,6 @@
 // Walks through a ``TableTree`` in either direction.
 
-/// It holds only the nodes that it has yet to visit.
+/// It holds only the nodes that it has yet to visit. So a walk through a copy gives back the memory of what it has passed.
 @usableFromInline struct TableCursor<Order: KeyOrder, Value> {
     @usableFromInline typealias Tree = TableTree<Order, Value>
 

@@ -12,7 +12,7 @@ import CTriremeMemory
     private static var width: Int { 1 << Int(digitBits) }
     /// A leaf with more tags becomes a node, and a node with fewer becomes a leaf.
     private static var leafCounts: ClosedRange<UInt32> { 256...1_024 }
-    /// Free slots after a leaf's last tag.
+    /// Free slots after a leaf's last tag, at least.
     private static var spareSlots: Int { 6 }
 
     /// All that a lookup needs of a child is here, so it never reads the child's header.
@@ -44,8 +44,25 @@ import CTriremeMemory
     @inlinable @inline(__always)
     static func slot(for tag: UInt32, in leaf: RawRow, shift: UInt32, homes: UInt32) -> UnsafeMutablePointer<UInt64> {
         var slot = leaf.elements(UInt64.self) + home(of: tag, shift: shift, homes: homes)
-        while slot.pointee < UInt64(tag) << 32 { slot += 1 }
+        let end = slot + 32
+        while slot.pointee < UInt64(tag) << 32 {
+            slot += 1
+            if slot == end { return search(for: tag, in: leaf, from: slot) }
+        }
         return slot
+    }
+
+    /// For a crowded leaf. From a tag's home on, all lower tags come before the first slot that is free or has another tag.
+    @usableFromInline @inline(never)
+    static func search(for tag: UInt32, in leaf: RawRow, from first: UnsafeMutablePointer<UInt64>)
+        -> UnsafeMutablePointer<UInt64>
+    {
+        var (low, high) = (first, leaf.elements(UInt64.self) + leaf.count - 1)
+        while low < high {
+            let middle = low + (high - low) / 2
+            if middle.pointee < UInt64(tag) << 32 { low = middle + 1 } else { high = middle }
+        }
+        return low
     }
 
     @inlinable @inline(__always) var reader: Reader { Reader(root: root.row.map(RawRow.init), homes: root.homes) }
@@ -221,7 +238,7 @@ import CTriremeMemory
         let homes = UInt32(min(words.count * 25 / 16, Int(leafCounts.upperBound) * 5 / 4) + 4)
         var end = 0
         for word in words { end = max(end, home(of: UInt32(word >> 32), shift: shift, homes: homes)) + 1 }
-        let leaf = TreeRow<UInt64>.make(capacity: max(end, Int(homes)) + spareSlots)
+        let leaf = TreeRow<UInt64>.make(capacity: Int(homes) + max(0, end - Int(homes)) * 5 / 4 + spareSlots)
         let slots = leaf.elements
         leaf.count = leaf.room
         slots.initialize(repeating: free, count: leaf.count)

@@ -11,7 +11,11 @@ struct ValueEncoder {
     private let isCanonical: Bool
     /// Empties the buffer now and then. Not with `sorts`.
     private let spill: UnsafeMutablePointer<Spill>?
+    /// Whether the bytes go into a snapshot.
+    var verifies: Bool = false
     private(set) var isTooDeep = false
+    /// Whether an entry differs from what it was when its row was last digested, although no call has changed it.
+    private(set) var hasFoundDamage: Bool = false
 
     init(
         into buffer: UnsafeMutablePointer<WireBuffer>, levels: Int, sorts: Bool, isCanonical: Bool = false,
@@ -143,11 +147,13 @@ struct ValueEncoder {
             let valueBytes = plan.pointee.kind == .set ? 0 : plan.pointee.members[1].plan.pointee.leastBytes
             return spill.pointee.count(count * (max(plan.inner.pointee.leastBytes, 1) + valueBytes))
         }
-        if let spill, spill.pointee.takesStoredOrder, var rows = adapter.rows(of: value) {
-            if spill.pointee.owns(value) { adapter.removeAll(.init(mutating: value)) }
-            return rows.drain {
-                spill.pointee.verify($0, ofTable: plan, levels: levelsLeft) && encode($0, ofTable: plan)
+        let isOwned = spill?.pointee.owns(value) == true
+        if verifies, var rows = adapter.rows(of: value) {
+            if let spill, spill.pointee.takesStoredOrder || rows.pages == nil {
+                if isOwned { adapter.removeAll(.init(mutating: value)) }
+                return rows.drain { verify($0, ofTable: plan) && encode($0, ofTable: plan) }
             }
+            guard rows.drain({ verify($0, ofTable: plan) }) else { return false }
         }
         let needsSorting = sorts && count > 1
         var entries: [Range<Int>] = []
@@ -159,9 +165,19 @@ struct ValueEncoder {
             if needsSorting { entries.append(start..<buffer.pointee.count) }
             return goesOn()
         }
-        let isEncoded = adapter.visit(value, encodeEntry)
+        let isEncoded = isOwned ? adapter.drain(.init(mutating: value), encodeEntry) : adapter.visit(value, encodeEntry)
         if isEncoded, needsSorting { sort(&entries) }
         return isEncoded
+    }
+
+    /// Periodic digests do not read a row that has not changed. So a snapshot checks the row's cached digest, or it might not load.
+    private mutating func verify(_ run: EntryRun, ofTable plan: PlanPointer) -> Bool {
+        guard let cached = run.row.digest(in: DigestEpoch.current) else { return true }
+        var digester = Digester(levels: levelsLeft)
+        guard digester.digest(run, ofTable: plan) != cached, !digester.isTooDeep else { return true }
+        DigestEpoch.advance()
+        hasFoundDamage = true
+        return false
     }
 
     @inline(never)
