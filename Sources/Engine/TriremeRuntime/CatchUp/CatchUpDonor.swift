@@ -101,6 +101,8 @@ struct CatchUpDonor {
                 if recipient.isAwaited { announce(gap: 0, for: member, recipient, now, &brake, core, &network) }
                 continue
             }
+            // A member whose link or disk counts as slow has shown its speed already.
+            if core.timeouts.slowMembers.contains(member) { recipient.trial = CatchUpTrial() }
             let work = work(core, log, tally.counters)
             var pacer = recipient.pacer ?? CatchUpPacer(work: work, doneBytes: recipient.pull.doneBytes, now: now)
             if pacer.isDue(now: now) {

@@ -64,11 +64,13 @@ extension ReplicaCore {
     /// How long this replica's batches take to be decided, as far as distance explains it.
     public var decisionRoundTrip: UInt64 {
         let ballot = election.currentBallot
-        // A fast round, an announced quorum, the proposers of a rotation and a ring may all need more than the nearest Q2.
-        let needed = ballot.kind == .fast || reports.usesRing ? membership.acceptors : ballot.announced.union(proposers)
-        var furthest = timeouts.quorumRoundTrip
-        for member in needed { furthest = max(furthest, timeouts.roundTrip(to: member)) }
-        let most = timeouts.roundTrip(to: ballot.owner) + furthest
+        var most = timeouts.roundTrip(to: ballot.owner) + timeouts.quorumRoundTrip
+        // A fast round, an announced quorum and a rotation may wait for members beyond the nearest Q2: for their reports, and for their votes.
+        for member in ballot.kind == .fast ? membership.acceptors : ballot.announced.union(proposers) {
+            most = max(most, 2 * timeouts.roundTrip(to: member))
+        }
+        // Along a ring, a batch may pass every member first.
+        if reports.usesRing { for member in membership.otherAcceptors { most += timeouts.roundTrip(to: member) } }
         return fast.sample.count == 0 ? most : min(most, UInt64(fast.sample.microseconds) * 1_000)
     }
 
