@@ -228,9 +228,11 @@ let tools = layer(
         "TriremeStorage", "TriremeTransport"),
     module("TriremeCAPIBench", "Trireme", "TriremeCAPI", "TriremeExecution"))
 
-/// Examples whose tests need network namespaces. They are built with the rest, which is quicker than as packages of their own.
+/// Examples that the tests or the benchmarks run. They are built with the rest, which is quicker than as packages of their own.
 let examples = layer(
     "Examples", executable("site", "TriremeShards", path: "Sites/Sources/site"),
+    executable(
+        "ledger-bench", "Trireme", "TriremeClient", "TriremeServer", logging, path: "Transfers/Sources/ledger-bench"),
     executable("leader", "TriremeShards", path: "Leader/Sources/leader"),
     executable("consortium", "TriremeByzantine", path: "Consortium/Sources/consortium"))
 

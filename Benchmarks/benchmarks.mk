@@ -27,11 +27,12 @@
 #   make bench-check [ARGS=--record]     those counts, and the ones at full load, against the recorded ones (root)
 #   make bench-compression [ARGS="…"]  throughput with compression beside that without: on slow links (root), on the disk, of random bytes
 #   make bench-exchange [SECONDS=N] orders a second and latencies of Examples/Exchange
+#   make bench-ledger [ARGS="ACCOUNTS TRANSFERS"]   a ledger with large tables beside one without, its snapshot and its restart
 #   make compare [ARGS="…"]         redis and etcd beside Trireme
 #   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   a bare program of the same work beside Trireme, by turns
 
 .PHONY: bench-moves bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-pauses bench-byzantine bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
-  bench-overload bench-yardstick bench-shards bench-c bench-typed bench-exchange bench-encryption bench-remote bench-instructions bench-turns bench-check bench-block-requests bench-compression
+  bench-overload bench-yardstick bench-shards bench-c bench-typed bench-exchange bench-ledger bench-encryption bench-remote bench-instructions bench-turns bench-check bench-block-requests bench-compression
 bench-network: build
 	Benchmarks/network/$(if $(ARGS),run $(ARGS),conditions.py $(ROWS))
 
@@ -110,6 +111,10 @@ bench-c: test-setup
 
 bench-exchange: setup
 	swift run -c release --package-path Examples/Exchange exchange-bench $(SECONDS)
+
+bench-ledger: setup
+	@Tools/build 'the ledger' --product ledger-bench
+	.build/release/ledger-bench $(ARGS)
 
 micro-bench: setup
 	swift package --package-path Benchmarks benchmark --no-progress $(ARGS)
