@@ -122,11 +122,11 @@ import TriremeRuntime
     }
 
     /// The member carries half of the load. Its clients wait for their replies, so slowed writes are fewer writes.
-    @Test func slowedWritesDoNotMakeAMemberSeemToGain() {
+    @Test(arguments: [2..<28, 0..<60]) func slowedWritesDoNotMakeAMemberSeemToGain(slowed: Range<Int>) {
         var (work, done, now) = (CatchUpPacer.Work(), UInt64(0), UInt64(0))
         var pacer = CatchUpPacer(work: work, doneBytes: done, now: now)
         for period in 0..<60 {
-            let isSlowed = (2..<28).contains(period)
+            let isSlowed = slowed.contains(period)
             work.payloadBytes += isSlowed ? 2e4 : 1e5
             (done, now) = (done + 50_000, now + CatchUpPacer.periodNanoseconds)
             pacer.measure(work, doneBytes: done, isSlowed: isSlowed, now: now)
@@ -145,6 +145,18 @@ import TriremeRuntime
         #expect(slowed == [0, 1, 6, 7, 16, 17, 34, 35])
         let isGranted = trial.request(nanoseconds: 2 * second, now: 1_000 * second)
         #expect(!isGranted, "an old fetch has had its time")
+    }
+
+    @Test(arguments: [false, true]) func trialsGetRarerAlsoWhereEachSucceeds(isSlow: Bool) {
+        let second: UInt64 = 1_000_000_000
+        var trial = CatchUpTrial()
+        let slowed = (0..<24 as Range<UInt64>).filter {
+            trial.end(now: $0 * second)
+            trial.note(isSlow: isSlow, now: $0 * second)
+            trial.noteFetch(now: $0 * second)
+            return trial.request(nanoseconds: 2 * second, now: $0 * second)
+        }
+        #expect(slowed == (isSlow ? [16, 19] : [0, 3, 8, 17]))
     }
 
     @Test(arguments: [true, false]) func aStallOfADiskIsNotReportedForEver(writesAgain: Bool) {

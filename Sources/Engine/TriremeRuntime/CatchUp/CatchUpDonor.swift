@@ -34,7 +34,7 @@ struct CatchUpDonor {
     private let chunkBytes: Int
     private var recipients: [Recipient?] = Array(repeating: nil, count: Limits.members)
     private var served: MemberSet = MemberSet()
-    /// Of the members that have left without catching up. One that returns has to wait for its next trial as if it had stayed.
+    /// Of the members that have left. One that returns has to wait for its next trial as if it had stayed.
     private var formerTrials: [CatchUpTrial] = Array(repeating: CatchUpTrial(), count: Limits.members)
     private var pulls: UInt64 = 0
     private var lanes: InlineArray<16, (sequence: UInt64, grewAt: UInt64)> = InlineArray(repeating: (0, 0))
@@ -85,7 +85,7 @@ struct CatchUpDonor {
             let recipient = recipients[member.index]!
             let hasLeft = now > recipient.pulledAt + Self.servedNanoseconds || !core.membership.others.contains(member)
             let slotsBehind = core.executor.slot - min(core.executor.slot, core.status(of: member).pointee.executedSlot)
-            if recipient.pull.isLast, slotsBehind < Limits.votesAheadSlots { recipient.trial = CatchUpTrial() }
+            if recipient.pull.isLast, slotsBehind < Limits.votesAheadSlots { recipient.trial.end(now: now) }
             if hasLeft, recipient.sender?.isIdle ?? true {
                 (recipients[member.index], formerTrials[member.index]) = (nil, recipient.trial)
                 served.remove(member)
@@ -101,8 +101,7 @@ struct CatchUpDonor {
                 if recipient.isAwaited { announce(gap: 0, for: member, recipient, now, &brake, core, &network) }
                 continue
             }
-            // A member whose link or disk counts as slow has shown its speed already.
-            if core.timeouts.slowMembers.contains(member) { recipient.trial = CatchUpTrial() }
+            recipient.trial.note(isSlow: core.timeouts.slowMembers.contains(member), now: now)
             let work = work(core, log, tally.counters)
             var pacer = recipient.pacer ?? CatchUpPacer(work: work, doneBytes: recipient.pull.doneBytes, now: now)
             if pacer.isDue(now: now) {

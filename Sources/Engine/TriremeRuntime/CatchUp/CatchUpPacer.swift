@@ -41,6 +41,8 @@ package struct CatchUpPacer {
     private var present: Work = Work()
     private var load: Work = Work()
     private var slowedAt: UInt64?
+    /// False while the writes have waited for another member all along, so that the load is not known.
+    private var hasSeenLoad: Bool = false
     /// The member's bytes a second: at present, and when it last gained.
     private var speed: Double = 0
     private var gain: (at: UInt64, speed: Double)?
@@ -66,13 +68,13 @@ package struct CatchUpPacer {
         let seconds = Double(now - start.at) / 1e9
         periods = min(periods + 1, Self.periodsAveraged)
         present.follow(from: start.work, to: work, seconds: seconds, weight: 1 / periods)
-        if isSlowed { slowedAt = now }
+        if isSlowed { slowedAt = now } else { hasSeenLoad = true }
         // The averages need some seconds to forget slowed writes. A member would seem to gain on such a load.
         let isOwnPace = slowedAt.map { now >= $0 + Self.graceNanoseconds } ?? true
         if isOwnPace || present.streamBytes > load.streamBytes { load = present }
         let done = Double(doneBytes - min(doneBytes, start.doneBytes))
         speed += (done / seconds - speed) / periods
-        if done > 0, speed > load.streamBytes { gain = (now, speed) }
+        if done > 0, hasSeenLoad, speed > load.streamBytes { gain = (now, speed) }
     }
 
     /// The time between two batches of the whole cluster at which the room lasts; 0 if the writes may keep their pace.

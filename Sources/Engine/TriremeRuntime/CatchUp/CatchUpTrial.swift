@@ -4,12 +4,17 @@
 /// A transfer is slow at first, since its windows open once a round trip, and a small one never gets fast. Such a member would lose the log
 /// before it has ever gained on the load. So the writes slow down for a *trial*, without proof that this helps.
 package struct CatchUpTrial {
-    /// The pause after a trial, in trials. It doubles, so a member that cannot carry the load costs the others less and less.
+    /// The pause after a trial, in multiples of what that has lasted. It doubles also after a success: a member that cannot carry the load
+    /// may catch up in each trial, and fall behind again at once.
     private static var pauses: ClosedRange<UInt64> { 2...128 }
+    /// The pauses begin again for a member that has needed no trial for so long after its last pause.
+    private static var calmNanoseconds: UInt64 { 30_000_000_000 }
+    /// A member that counts as slow waits for so many trials' length. It may have recovered, and counts as slow until it has caught up.
+    private static var waitWhileSlow: UInt64 { 8 }
 
     private var fetchBeganAt: UInt64?
-    private var endsAt: UInt64 = 0
-    private var nextAt: UInt64 = 0
+    private var slowSince: UInt64?
+    private var last: Range<UInt64>?
     private var pause: UInt64 = pauses.lowerBound
 
     package init() {}
@@ -20,14 +25,27 @@ package struct CatchUpTrial {
     /// The member begins to fetch another snapshot.
     package mutating func noteFetch(now: UInt64) { fetchBeganAt = now }
 
-    package func isRunning(now: UInt64) -> Bool { now < endsAt }
+    /// - Parameter isSlow: whether the member's link or disk counts as slow. It has then shown its speed already.
+    package mutating func note(isSlow: Bool, now: UInt64) {
+        if isSlow, slowSince == nil { end(now: now) }
+        slowSince = isSlow ? slowSince ?? now : nil
+    }
+
+    /// Cuts a running trial short, and so its pause.
+    package mutating func end(now: UInt64) { if let last, last.contains(now) { self.last = last.lowerBound..<now } }
+
+    package func isRunning(now: UInt64) -> Bool { last?.contains(now) ?? false }
 
     /// The log would not last for a trial of this length. Returns whether one runs; a fetch that has had that time already gets none.
     package mutating func request(nanoseconds: UInt64, now: UInt64) -> Bool {
-        if now >= nextAt, let fetchBeganAt, now < fetchBeganAt + nanoseconds {
-            (endsAt, nextAt) = (now + nanoseconds, now + nanoseconds * (1 + pause))
-            pause = min(2 * pause, Self.pauses.upperBound)
-        }
-        return isRunning(now: now)
+        let nextAt = last.map { $0.upperBound + pause * UInt64($0.count) }
+        guard now >= nextAt ?? 0, now >= slowSince.map({ $0 + Self.waitWhileSlow * nanoseconds }) ?? 0,
+            let fetchBeganAt,
+            now < fetchBeganAt + nanoseconds
+        else { return isRunning(now: now) }
+        let isRepeated = nextAt.map { now < $0 + Self.calmNanoseconds } ?? false
+        pause = isRepeated ? min(2 * pause, Self.pauses.upperBound) : Self.pauses.lowerBound
+        last = now..<now + nanoseconds
+        return true
     }
 }

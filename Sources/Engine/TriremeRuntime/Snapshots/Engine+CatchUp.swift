@@ -163,7 +163,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 pull, to: from, now: now, mayOffer: mayOffer, founders: settings.core.members, log: log,
                 network: &network)
             // The snapshot replaces the batches that the member has requested before. On a slow link it would wait a second after them.
-            if transfer.server.snapshot(givenTo: from) != former, !core.membership.stateless.contains(from) {
+            if transfer.server.snapshot(givenTo: from).slot > former.slot, !core.membership.stateless.contains(from) {
                 network.packets?.discardBacklog(of: from)
             }
         default:
