@@ -134,6 +134,17 @@ import TriremeSimulator
         #expect(cluster.sum(\.snapshotBytesSent) < 22_000_000)
     }
 
+    /// The pieces of one pull take longer than a donor keeps a snapshot that nobody pulls.
+    @Test func aSnapshotInMemoryOutlastsAWidePullOnAThinLink() throws {
+        let cluster = try cluster(megabits: [1_000, 1_000, 12], stateBytes: 14_000_000, roundTripMilliseconds: 150)
+        cluster.drop { _, from, to in from == 2 || to == 2 }
+        cluster.run(seconds: 0.5)
+        cluster.submit(at: [0], batches: 400, payloadBytes: 8)
+        cutOff(2, of: cluster, seconds: 1.5)
+        #expect(cluster.run(seconds: 20) { cluster.counters(of: 2).snapshotsInstalled > 0 })
+        #expect(cluster.sum(\.snapshotBytesSent) < 15_000_000)
+    }
+
     @Test func aTransferOutlastsAPauseOfItsDonor() throws {
         let cluster = try cluster(megabits: [1_000, 1_000, 12], logMebibytes: 8, stateBytes: 8_000_000)
         cluster.submit(at: [0], batches: 200)
