@@ -8,7 +8,7 @@
         }
     }
 
-    /// The usual keys need no plan. `LargeTableTests` compares their hashes with those by a plan.
+    /// The usual keys need no plan. `PagedTableTests` compares their hashes with those by a plan.
     @inlinable @inline(__always) static func of<Key>(_ key: Key) -> UInt64 {
         if Key.self == Int.self || Key.self == UInt.self || Key.self == Int64.self || Key.self == UInt64.self {
             return Digester.term(unsafeBitCast(key, to: UInt64.self), at: 0)
