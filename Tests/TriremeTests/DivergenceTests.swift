@@ -94,6 +94,8 @@ private struct Sum: StateMachine {
         cluster.configuration.onDivergence = .refuse
         let odd = try await diverge(cluster)[2]
         _ = try await status(of: odd) { $0.divergence != nil }
+        // A replica may execute a slot before its own disk has it. The superblock that names this snapshot also has the verdict.
+        try await odd.snapshot()
         for id in 0..<3 { cluster.stop(id) }
         let file = cluster.directory + "/b"
         let written = try await Replica.recover(
