@@ -18,7 +18,8 @@ import TriremeRuntime
 
     @Test mutating func aCompressedLogMayBecomeMoreStateThanItHasBytes() {
         estimate.isLogCompressed = true
-        #expect(estimate.length(former: 800, appended: 4_000, taken: 8_000) == 9_000)
+        #expect(
+            estimate.length(former: 800, appended: 4_000, taken: 8_000) < 8_000, "the pace sees that it is outgrown")
         estimate.took(length: 12_800, former: 800, appended: 4_000)
         #expect(estimate.length(former: 800, appended: 4_000, taken: 0) == 14_300)
         estimate.took(length: 1 << 30, former: 0, appended: 4_000)

@@ -49,6 +49,22 @@ import TriremeRuntime
         #expect(pace.isOpen)
     }
 
+    @Test func aTurnSealsNoMoreThanThePaceHasEarned() {
+        var pace = WritePace()
+        pace.tookBlock(nanoseconds: Self.second)
+        var (end, sealed) = (UInt64(0), [Int]())
+        for tenth in 10..<UInt64(60) {
+            pace.turn(now: tenth * Self.second / 10, free: 40 << 20, blocksLeft: 100, end: end, members: 3)
+            sealed.append(0)
+            while pace.isOpen, sealed[sealed.count - 1] < 8 {
+                pace.took(ownBytes: Self.batchBytes)
+                end += UInt64(Self.batchBytes)
+                sealed[sealed.count - 1] += 1
+            }
+        }
+        #expect(sealed.dropFirst().max() == 1 && (24...26).contains(sealed.dropFirst().reduce(0, +)))
+    }
+
     @Test func aSlowRateIsEarnedInTheShortestTurns() {
         var pace = WritePace()
         pace.tookBlock(nanoseconds: Self.second)

@@ -27,14 +27,18 @@ struct LogPace {
     }
 
     /// Each turn while a snapshot of about so many blocks is written.
+    ///
+    /// - Parameter isOutgrown: whether the state has outgrown every estimate. The room is then spread over twice the time so far, so that it
+    ///   lasts for a state of any size.
     mutating func turn<Device: StorageDevice & ~Copyable>(
-        blocks: UInt64, room: SnapshotRoom, now: UInt64, store: borrowing BatchStore, log: borrowing Log<Device>,
+        blocks: UInt64, isOutgrown: Bool, room: SnapshotRoom, now: UInt64, store: borrowing BatchStore,
+        log: borrowing Log<Device>,
         core: inout ReplicaCore,
         tally: inout Tally
     ) {
         writes.turn(
             now: now, free: room.bytes, places: min(room.batches, room.slots),
-            blocksLeft: blocks - min(blocks, log.snapshotBlocks.durable),
+            blocksLeft: isOutgrown ? 2 * blocks : blocks - min(blocks, log.snapshotBlocks.durable),
             end: log.endOffset, members: core.membership.all.count)
         if core.reports.limitsRelease { release(store: store, core: &core) }
         guard writes.isBinding(now: now) else { return }

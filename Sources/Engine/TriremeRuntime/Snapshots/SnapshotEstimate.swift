@@ -28,6 +28,6 @@ public struct SnapshotEstimate: Sendable {
     ///   was appended may have become state.
     public func length(former: UInt64, appended: UInt64, taken: UInt64) -> UInt64 {
         let likely = max(Self.leastLength(former: former), former + UInt64(Double(appended) * share))
-        return taken <= likely ? likely : max(likely, former + appended, isLogCompressed ? taken + taken / 8 : 0)
+        return taken <= likely ? likely : max(likely, former + appended)
     }
 }

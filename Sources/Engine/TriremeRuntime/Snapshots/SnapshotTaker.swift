@@ -405,10 +405,10 @@ package struct SnapshotTaker {
             return
         }
         if tally.counters.turns % 16 == 0, isLogSmall(log) { pace.pack(now: now) }
-        // The state may have outgrown every estimate.
-        let taken = log.snapshotBlocks.taken
+        let (taken, expected) = (log.snapshotBlocks.taken, expectedBlocks(since: takenBefore, log))
         pace.turn(
-            blocks: isTaking ? max(expectedBlocks(since: takenBefore, log), taken + taken / 8 + 1) : taken + 1,
+            blocks: isTaking ? max(expected, taken + taken / 8 + 1) : taken + 1,
+            isOutgrown: isTaking && taken >= expected,
             room: roomLeft(core, store, log), now: now, store: store, log: log, core: &core,
             tally: &tally)
     }

@@ -22,6 +22,7 @@ public struct WritePace: Sendable {
     /// Of others' batches: what they may be told to be done with.
     private var released = fullBudget
     private var turnAt: UInt64 = 0
+    /// The log's bytes up to here are paid for.
     private var end: UInt64 = 0
     /// When a batch last had to wait.
     private var boundAt: UInt64?
@@ -71,7 +72,7 @@ public struct WritePace: Sendable {
         // A quarter stays for a disk that gets slower meanwhile.
         refill(bytesPerSecond: milliseconds == 0 ? .max : free * 750 / milliseconds, members: members, now: now)
         all.spend(end - min(end, self.end))
-        self.end = end
+        self.end = max(self.end, end)
         if !isBinding(now: now) { measureGrowth(now: now, end: end) }
     }
     private mutating func refill(bytesPerSecond: UInt64, members: Int, now: UInt64) {
@@ -95,7 +96,10 @@ public struct WritePace: Sendable {
     /// This replica has appended a batch of its own clients.
     public mutating func took(ownBytes: Int) {
         own.spend(max(UInt64(ownBytes), placeBytes))
-        all.spend(placeBytes - min(placeBytes, UInt64(ownBytes)))
+        guard bytesPerSecond < .max else { return }
+        // It pays at once. Otherwise one turn would seal all that waits, and at a slow pace nothing would follow for seconds.
+        all.spend(max(UInt64(ownBytes), placeBytes))
+        end += UInt64(ownBytes)
     }
 
     /// Whether another replica may be told that one of its batches is done with here. It then sends the next one, so that no replica is
