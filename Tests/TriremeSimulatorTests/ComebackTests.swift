@@ -124,6 +124,34 @@ import TriremeSimulator
         settle(cluster)
     }
 
+    /// The link carries the state in three seconds, and the log lasts two.
+    private func returningMember() throws -> SwitchedCluster {
+        let cluster = try cluster(megabits: [1_000, 1_000, 64], logMebibytes: 8, stateBytes: 24_000_000)
+        cluster.offer(at: 0, commandsPerSecond: 480, bytes: 32)
+        cutOff(2, of: cluster, seconds: 2.5)
+        return cluster
+    }
+
+    @Test func aStallOfTheStreamDoesNotRepeatTheTransferAtFullSize() throws {
+        let cluster = try returningMember()
+        cluster.limitExecution(of: 2, toCommandsPerSecond: 1_500)
+        #expect(cluster.run(seconds: 10) { cluster.counters(of: 2).snapshotsInstalled > 0 })
+        cluster.run(seconds: 0.05)
+        cutOff(2, of: cluster, seconds: 0.6)
+        #expect(secondsUntilVote(of: 2, cluster, limit: 10) <= 10)
+        #expect(cluster.counters(of: 2).snapshotsInstalled == 1)
+    }
+
+    @Test func aSlowStateMachineSlowsTheOthersLessAndLessAtFullSize() throws {
+        let cluster = try returningMember()
+        cluster.limitExecution(of: 2, toCommandsPerSecond: 200)
+        cluster.run(seconds: 40)
+        let slowedSeconds = (0..<40).count { _ in cluster.latencies(seconds: 1).median > 1_500_000 }
+        #expect(slowedSeconds <= 8)
+        cluster.limitExecution(of: 2, toCommandsPerSecond: .infinity)
+        #expect(secondsUntilVote(of: 2, cluster, limit: 120) <= 120)
+    }
+
     @Test func aDistantMemberFetchesASnapshotOnceDespiteLoss() throws {
         let cluster = try cluster(logMebibytes: 8, stateBytes: 20_000_000, roundTripMilliseconds: 80)
         cluster.submit(at: [0], batches: 200)
@@ -252,9 +280,11 @@ import TriremeSimulator
         let cluster = try cluster(logMebibytes: 16, stateBytes: 40 << 20)
         cluster.limitSnapshots(toBytesPerSecond: 4e6)
         cluster.offer(at: 0, commandsPerSecond: 80, bytes: 50_000)
-        // The first snapshot shows the size of the state.
-        cluster.run(seconds: 30) { cluster.counters(of: 0).snapshots > 0 }
-        for second in 0..<35 { #expect(cluster.megabits(seconds: 1) > 0, "in second \(second)") }
+        // Nothing tells the size of the first snapshot in advance.
+        for period in 0..<6 { #expect(cluster.megabits(seconds: 1.9) > 0, "in period \(period)") }
+        #expect(cluster.run(seconds: 30) { cluster.counters(of: 0).snapshots > 0 })
+        cluster.run(seconds: 1)
+        for period in 0..<70 { #expect(cluster.megabits(seconds: 0.5) > 0, "in period \(period)") }
         cluster.limitSnapshots(toBytesPerSecond: .infinity)
         cluster.offer(at: 0, commandsPerSecond: 100, bytes: 100)
         cluster.run(seconds: 5)

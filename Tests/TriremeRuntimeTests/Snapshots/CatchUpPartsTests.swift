@@ -122,7 +122,7 @@ import TriremeRuntime
     }
 
     /// The member carries half of the load. Its clients wait for their replies, so slowed writes are fewer writes.
-    @Test(arguments: [2..<28, 0..<60]) func slowedWritesDoNotMakeAMemberSeemToGain(slowed: Range<Int>) {
+    @Test(arguments: [2..<28, 0..<60, 0..<28]) func slowedWritesDoNotMakeAMemberSeemToGain(slowed: Range<Int>) {
         var (work, done, now) = (CatchUpPacer.Work(), UInt64(0), UInt64(0))
         var pacer = CatchUpPacer(work: work, doneBytes: done, now: now)
         for period in 0..<60 {
@@ -157,6 +157,39 @@ import TriremeRuntime
             return trial.request(nanoseconds: 2 * second, now: $0 * second)
         }
         #expect(slowed == (isSlow ? [16, 19] : [0, 3, 8, 17]))
+    }
+
+    @Test func aMemberThatReturnsSlowAgainWaitsForItsTrialAgain() {
+        var trial = CatchUpTrial()
+        trial.note(isSlow: true, now: 0)
+        trial.noteReturn(now: 1)
+        trial.note(isSlow: true, now: 1_000)
+        trial.noteFetch(now: 1_000)
+        let isGranted = trial.request(nanoseconds: 10, now: 1_000)
+        #expect(!isGranted)
+    }
+
+    /// Each transfer slows the writes for a second. Returns the seconds of rest before each.
+    private func rests(installs: Bool = true, hasOutages: Bool = false, calmSeconds: UInt64 = 1) -> [UInt64] {
+        let second: UInt64 = 1_000_000_000
+        var (watch, now) = (RelapseWatch(), second)
+        return (1...7 as ClosedRange<UInt64>).map { slot in
+            watch.note(silence: hasOutages ? 2 * second : 0)
+            _ = watch.noteFetch(slot: slot, executedSlot: installs ? slot - 1 : 0, now: now)
+            let began = now
+            while watch.isResting(now: now) { now += second }
+            defer {
+                for _ in 0..<10 { watch.noteSlowed(now: now) }
+                now += calmSeconds * second
+            }
+            return (now - began) / second
+        }
+    }
+
+    @Test func onlyRelapsesInARowGetARest() {
+        #expect(rests() == [0, 0, 2, 4, 8, 16, 16])
+        #expect(
+            [rests(installs: false), rests(hasOutages: true), rests(calmSeconds: 40)].joined().allSatisfy { $0 == 0 })
     }
 
     @Test(arguments: [true, false]) func aStallOfADiskIsNotReportedForEver(writesAgain: Bool) {

@@ -14,19 +14,22 @@ struct CatchUpDonor {
         var pull: CatchUpPull
         var pulledAt: UInt64 = 0
         var sender: StreamSender?
+        /// Whether the member has followed a stream until its last pull, and not fetched a snapshot.
+        var wasStreaming: Bool = false
         /// `nil` while the member needs nothing that this replica has, and has not gained lately.
         var pacer: CatchUpPacer?
-        var trial: CatchUpTrial
         /// Whether the last pace for this member has slowed the writes.
         var isAwaited: Bool = false
 
         /// Whether the log is kept for this member.
-        func isPromising(now: UInt64) -> Bool { pacer?.isGaining(now: now) == true || trial.isRunning(now: now) }
+        func isPromising(_ trial: CatchUpTrial, now: UInt64) -> Bool {
+            pacer?.isGaining(now: now) == true || trial.isRunning(now: now)
+        }
 
         /// A small log may not last until a new pacer has measured the member. So the next attempt takes over one that gains.
-        func endAttempt(now: UInt64) { if !isPromising(now: now) { pacer = nil } }
+        func endAttempt(_ trial: CatchUpTrial, now: UInt64) { if !isPromising(trial, now: now) { pacer = nil } }
 
-        init(_ pull: CatchUpPull, _ trial: CatchUpTrial) { (self.pull, self.trial) = (pull, trial) }
+        init(_ pull: CatchUpPull) { self.pull = pull }
     }
 
     private let me: ReplicaID
@@ -34,8 +37,11 @@ struct CatchUpDonor {
     private let chunkBytes: Int
     private var recipients: [Recipient?] = Array(repeating: nil, count: Limits.members)
     private var served: MemberSet = MemberSet()
-    /// Of the members that have left. One that returns has to wait for its next trial as if it had stayed.
-    private var formerTrials: [CatchUpTrial] = Array(repeating: CatchUpTrial(), count: Limits.members)
+    /// These two outlast a recipient, so a member that returns still waits out its pause.
+    private var trials: [CatchUpTrial] = Array(repeating: CatchUpTrial(), count: Limits.members)
+    private var relapses: [RelapseWatch] = Array(repeating: RelapseWatch(), count: Limits.members)
+    /// The members for which the writes have ever waited.
+    private var awaited: MemberSet = MemberSet()
     private var pulls: UInt64 = 0
     private var lanes: InlineArray<16, (sequence: UInt64, grewAt: UInt64)> = InlineArray(repeating: (0, 0))
     /// The lowest slot after which a member that gains needs the order; `.max`: none does.
@@ -50,22 +56,38 @@ struct CatchUpDonor {
 
     var isActive: Bool { !served.isEmpty }
 
-    mutating func take(_ pull: CatchUpPull, from member: ReplicaID, founders: Int, now: UInt64) {
-        let recipient = recipients[member.index] ?? Recipient(pull, formerTrials[member.index])
+    mutating func take(
+        _ pull: CatchUpPull, from member: ReplicaID, core: borrowing ReplicaCore, now: UInt64, tally: inout Tally
+    ) {
+        let recipient = recipients[member.index] ?? Recipient(pull)
         guard recipient.pull.number <= pull.number else { return }
         if pull.snapshotBytesLeft > 0, pull.slot != recipient.pull.slot || !served.contains(member) {
-            recipient.endAttempt(now: now)
-            recipient.trial.noteFetch(now: now)
+            recipient.endAttempt(trials[member.index], now: now)
+            trials[member.index].noteFetch(now: now)
+            let executedSlot = core.status(of: member).pointee.executedSlot
+            let rest = relapses[member.index].noteFetch(slot: pull.slot, executedSlot: executedSlot, now: now)
+            if rest > 0 {
+                tally.note(
+                    "catch-up: replica \(member) falls behind again after each snapshot, so writes do not wait for it during the next "
+                        + "\(rest / 1_000_000_000 + 1) s; its disk or its state machine is too slow for the load: repair that, and restart it"
+                )
+            }
         }
         (recipients[member.index], recipient.pull, recipient.pulledAt) = (recipient, pull, now)
         served.insert(member)
+        if !pull.isLast { recipient.wasStreaming = pull.stream != 0 }
         if pull.stream != 0, recipient.sender == nil {
             recipient.sender = StreamSender(to: member, chunkBytes: chunkBytes)
         }
         pulls += 1
         // No snapshot has a slot so high, so no piece of one has this tag.
         let tag = SnapshotName(origin: me, generation: generation, slot: Limits.slotMaximum + pulls).tag
-        recipient.sender?.take(pull, tag: tag, founders: founders)
+        recipient.sender?.take(pull, tag: tag, founders: core.configuration.members)
+    }
+
+    /// Once a millisecond.
+    mutating func noteSilences(_ core: borrowing ReplicaCore, now: UInt64) {
+        for member in awaited { relapses[member.index].note(silence: core.timeouts.silence(of: member, now: now)) }
     }
 
     func noteSent(place: Int, to member: ReplicaID) { recipients[member.index]!.sender!.noteSent(place: place) }
@@ -85,9 +107,10 @@ struct CatchUpDonor {
             let recipient = recipients[member.index]!
             let hasLeft = now > recipient.pulledAt + Self.servedNanoseconds || !core.membership.others.contains(member)
             let slotsBehind = core.executor.slot - min(core.executor.slot, core.status(of: member).pointee.executedSlot)
-            if recipient.pull.isLast, slotsBehind < Limits.votesAheadSlots { recipient.trial.end(now: now) }
+            let isBack = recipient.pull.isLast && slotsBehind < Limits.votesAheadSlots
+            if isBack { trials[member.index].noteReturn(now: now) }
             if hasLeft, recipient.sender?.isIdle ?? true {
-                (recipients[member.index], formerTrials[member.index]) = (nil, recipient.trial)
+                recipients[member.index] = nil
                 served.remove(member)
             }
             if !hasLeft, recipient.pull.stream != 0, let sender = recipient.sender {
@@ -96,29 +119,19 @@ struct CatchUpDonor {
                     dueAt,
                     sender.turn(now: now, core: core, batches: batches, log: &log, network: &network, tally: &tally))
             }
-            guard !hasLeft, !recipient.pull.isLast, recipient.pull.slot + 1 >= core.learner.oldestEntry else {
-                recipient.endAttempt(now: now)
+            // A member also sends a last pull when its stream has stalled. It is then far behind, and soon opens another one.
+            let needsLog =
+                !hasLeft && (!recipient.pull.isLast || recipient.wasStreaming && !isBack)
+                && recipient.pull.slot + 1 >= core.learner.oldestEntry
+            if needsLog, !recipient.pull.isLast {
+                pace(
+                    member, now: now, keptFrom: keptFrom, snapshots, &brake, core, &batches, log, &network,
+                    tally.counters)
+            } else {
+                recipient.endAttempt(trials[member.index], now: now)
                 if recipient.isAwaited { announce(gap: 0, for: member, recipient, now, &brake, core, &network) }
-                continue
             }
-            recipient.trial.note(isSlow: core.timeouts.slowMembers.contains(member), now: now)
-            let work = work(core, log, tally.counters)
-            var pacer = recipient.pacer ?? CatchUpPacer(work: work, doneBytes: recipient.pull.doneBytes, now: now)
-            if pacer.isDue(now: now) {
-                let pull = recipient.pull
-                pacer.measure(work, doneBytes: pull.doneBytes, isSlowed: !brake.awaited.isEmpty, now: now)
-                let room = room(above: pull, keptFrom: keptFrom, snapshots, core, &batches, log)
-                let gap = pacer.gapNanoseconds(
-                    snapshotBytesLeft: pull.snapshotBytesLeft,
-                    slotsBehind: core.executor.slot - min(core.executor.slot, pull.slot),
-                    room: room, roundTrip: core.timeouts.roundTrip(to: member), trial: &recipient.trial, now: now)
-                let origins = countOrigins(core, now)
-                if pacer.isPressed || recipient.isAwaited {
-                    announce(gap: gap * origins, for: member, recipient, now, &brake, core, &network)
-                }
-            }
-            recipient.pacer = pacer
-            if recipient.isPromising(now: now), recipient.pull.slot < heldSlot {
+            if needsLog, recipient.isPromising(trials[member.index], now: now), recipient.pull.slot < heldSlot {
                 (heldSlot, held) = (recipient.pull.slot, recipient)
             }
         }
@@ -131,6 +144,37 @@ struct CatchUpDonor {
         {
             snapshots.widenIndexes()
         }
+    }
+
+    /// Measures the member once a period, and tells the origins how far to slow down for it.
+    private mutating func pace<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
+        _ member: ReplicaID, now: UInt64, keptFrom: UInt64, _ snapshots: borrowing SnapshotTaker,
+        _ brake: inout WriteBrake, _ core: borrowing ReplicaCore, _ batches: inout BatchCache,
+        _ log: borrowing Log<Device>, _ network: inout Wire, _ counters: borrowing EngineCounters
+    ) {
+        let recipient = recipients[member.index]!
+        let (pull, work) = (recipient.pull, work(core, log, counters))
+        trials[member.index].note(isSlow: core.timeouts.slowMembers.contains(member), now: now)
+        var pacer = recipient.pacer ?? CatchUpPacer(work: work, doneBytes: pull.doneBytes, now: now)
+        defer { recipient.pacer = pacer }
+        guard pacer.isDue(now: now) else { return }
+        pacer.measure(work, doneBytes: pull.doneBytes, isSlowed: !brake.awaited.isEmpty, now: now)
+        let room = room(above: pull, keptFrom: keptFrom, snapshots, core, &batches, log)
+        let isResting = relapses[member.index].isResting(now: now)
+        let gap =
+            isResting
+            ? 0
+            : pacer.gapNanoseconds(
+                snapshotBytesLeft: pull.snapshotBytesLeft,
+                slotsBehind: core.executor.slot - min(core.executor.slot, pull.slot), room: room,
+                roundTrip: core.timeouts.roundTrip(to: member), trial: &trials[member.index], now: now)
+        if gap > 0 {
+            relapses[member.index].noteSlowed(now: now)
+            awaited.insert(member)
+        }
+        let origins = countOrigins(core, now)
+        guard pacer.isPressed && !isResting || recipient.isAwaited else { return }
+        announce(gap: gap * origins, for: member, recipient, now, &brake, core, &network)
     }
 
     /// A gap of 0 ends the last pace at once. If it gets lost, that pace expires a little later.

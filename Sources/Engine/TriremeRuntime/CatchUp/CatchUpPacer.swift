@@ -67,8 +67,9 @@ package struct CatchUpPacer {
         let start = exchange(&last, with: (now, work, doneBytes))
         let seconds = Double(now - start.at) / 1e9
         periods = min(periods + 1, Self.periodsAveraged)
+        // The averages begin again with the first period that shows the load.
+        if isSlowed { slowedAt = now } else if !hasSeenLoad { (hasSeenLoad, periods) = (true, 1) }
         present.follow(from: start.work, to: work, seconds: seconds, weight: 1 / periods)
-        if isSlowed { slowedAt = now } else { hasSeenLoad = true }
         // The averages need some seconds to forget slowed writes. A member would seem to gain on such a load.
         let isOwnPace = slowedAt.map { now >= $0 + Self.graceNanoseconds } ?? true
         if isOwnPace || present.streamBytes > load.streamBytes { load = present }
@@ -96,11 +97,13 @@ package struct CatchUpPacer {
             let secondsLeft =
                 bytesLeft / max(1, gain?.speed ?? speed) + Double(now - (gain?.at ?? now) + roundTrip) / 1e9
             guard let gap = gap(toLast: secondsLeft, room) else { return 0 }
-            isPressed = true
-            if gain != nil, isGaining(now: now) { return gap }
+            isPressed = isGaining(now: now)
+            if gain != nil, isPressed { return gap }
         }
         let length = CatchUpTrial.nanoseconds(roundTrip: roundTrip)
-        guard let gap = gap(toLast: Double(length) / 1e9, room), trial.request(nanoseconds: length, now: now) else {
+        guard length > 0, let gap = gap(toLast: Double(length) / 1e9, room),
+            trial.request(nanoseconds: length, now: now)
+        else {
             return 0
         }
         isPressed = true

@@ -20,7 +20,10 @@ package struct CatchUpTrial {
     package init() {}
 
     /// Enough to open the largest window, and then to ask for the order after the snapshot. Longer round trips than 250 ms are mostly queues.
-    static func nanoseconds(roundTrip: UInt64) -> UInt64 { 16 * min(roundTrip, 250_000_000) }
+    /// Beyond 500 ms the queue shows a link that is full already, so a trial would only slow the others.
+    static func nanoseconds(roundTrip: UInt64) -> UInt64 {
+        roundTrip > 500_000_000 ? 0 : 16 * min(roundTrip, 250_000_000)
+    }
 
     /// The member begins to fetch another snapshot.
     package mutating func noteFetch(now: UInt64) { fetchBeganAt = now }
@@ -29,6 +32,12 @@ package struct CatchUpTrial {
     package mutating func note(isSlow: Bool, now: UInt64) {
         if isSlow, slowSince == nil { end(now: now) }
         slowSince = isSlow ? slowSince ?? now : nil
+    }
+
+    /// The member has caught up.
+    package mutating func noteReturn(now: UInt64) {
+        end(now: now)
+        slowSince = nil
     }
 
     /// Cuts a running trial short, and so its pause.

@@ -135,6 +135,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     mutating func serveStreams() {
+        if rounds.isByClock { transfer.donor.noteSilences(core, now: now) }
         if rounds.isByClock, !log.device.isDurable {
             var least = UInt64.max
             for member in core.membership.others where isHeard(member, within: hearingNanoseconds) {

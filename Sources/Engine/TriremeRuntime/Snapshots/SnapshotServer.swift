@@ -162,7 +162,7 @@ struct SnapshotServer: ~Copyable {
     ) {
         dueAt = .max
         // On a slow link the pieces of one pull may wait in the transport for many seconds, and the next pull comes only after them.
-        if served != nil, blocks.contains(where: { $0.sends > 0 }) { requestedAt = now }
+        if served != nil, blocks.contains(where: { $0.sends > 0 }) { servedAt = now }
         guard active > 0 else { return }
         share.refill(now: now, network, counters, isWhole: isUrgent)
         if isUrgent || (network.packets != nil && log.isIdle) { resumeAt = now }

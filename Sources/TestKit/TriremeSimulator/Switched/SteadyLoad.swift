@@ -1,4 +1,4 @@
-// The clients and the state machine of a replica whose network is measured. They take no time, and check only the order of batches.
+// The clients and the state machine of a replica whose network is measured. By default they take no time. They check only the order of batches.
 import TriremeCore
 import TriremeRuntime
 
@@ -18,6 +18,8 @@ final class SteadyLoad: Gateway, Application {
     var latencies: [UInt64] = []
     var snapshotBytesPerSecond: Double = .infinity
     private var nextPieceAt: UInt64 = 0
+    var commandsPerSecond: Double = .infinity
+    private var nextBatchAt: UInt64 = 0
     private(set) var stateDigest: UInt64 = 0
     private let snapshotBytes: Int
     private var snapshot: (digest: UInt64, offset: Int) = (0, 0)
@@ -54,11 +56,14 @@ final class SteadyLoad: Gateway, Application {
 
     func apply(_ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool) {
         stateDigest = mixed(stateDigest, batch.digest)
+        nextBatchAt = now + UInt64(Double(batch.count) * 1e9 / commandsPerSecond)
         guard isOwn else { return }
         answeredBytes += Int(batch.payloadBytes)
         latencies += sealed.prefix(Int(batch.count)).map { now - $0 }
         sealed.removeFirst(min(sealed.count, Int(batch.count)))
     }
+    var hasRoom: Bool { now >= nextBatchAt }
+    var nextTurnAt: UInt64 { hasRoom ? .max : nextBatchAt }
     func skipOwn(batches count: Int) {}
 
     func beginSnapshot() { snapshot = (stateDigest, 0) }

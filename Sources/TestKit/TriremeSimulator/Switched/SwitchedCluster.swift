@@ -129,6 +129,9 @@ package final class SwitchedCluster {
     package func limitSnapshots(toBytesPerSecond rate: Double) {
         for member in members { member.load.snapshotBytesPerSecond = rate }
     }
+    package func limitExecution(of id: Int, toCommandsPerSecond rate: Double) {
+        members[id].load.commandsPerSecond = rate
+    }
     package func setDisk(of id: Int, isFull: Bool) { members[id].disk!.lacksRoom = isFull }
     package func subscribe(at id: Int) { members[id].load.hasSubscribers = true }
 
