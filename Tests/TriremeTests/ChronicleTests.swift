@@ -1,5 +1,6 @@
 // What a replica's log says of changes between two reports, and reports as counters.
 import Testing
+import TriremeAdmin
 import TriremeCore
 import TriremeReports
 import TriremeRuntime
@@ -41,6 +42,23 @@ private func wellReport() -> ReplicaReport {
         report.isOverloaded = true
         let told: [LogLine] = lines(report) + lines(report) + lines(wellReport())
         #expect(told.map { $0.text.prefix(14) } == ["overload: clie", "overload: over"])
+    }
+
+    @Test func theStatusInJSONHasTheCountersOfSlowModes() {
+        var report: ReplicaReport = wellReport()
+        (report.isOverloaded, report.slowModes) = (true, 1)
+        (report.awaitedMembers, report.faultyLinks) = (MemberSet([1]), MemberSet([2]))
+        let json = ReportText.json(report)
+        let found = ["isOverloaded", "slowModes", "awaitedMembers", "faultyLinks"].map { name in
+            json.first { $0.name == name }?.value
+        }
+        #expect(found == [.bool(true), .unsigned(1), .unsigned(2), .unsigned(4)])
+    }
+
+    @Test func aFormerSequencerDoesNotFollowItself() {
+        var report: ReplicaReport = wellReport()
+        report.sequencer = 0
+        #expect(ReportText.headline("replica 0", report) == "replica 0 is ready: it follows no sequencer")
     }
 
     @Test mutating func writesThatWaitOnAndOffForOneCatchUpAreToldOnce() {

@@ -209,6 +209,16 @@ private struct Paths {
         }
     }
 
+    @Test func anOverrunLinkIsNotTakenForANarrowOrDeafOne() {
+        var report = PathReport(mtuBytes: 1_500)
+        let told = [MemberSet([2]), MemberSet([2]), MemberSet(), MemberSet()].enumerated().map { second, overrun in
+            report.take(
+                now: UInt64(second) * 1_000_000_000, unicastMembers: 0b100, mtuBytes: 1_280, narrowest: ReplicaID(2),
+                overrun: overrun)
+        }
+        #expect(told == [nil, nil, .unicast(ReplicaID(2)), .mtu(1_280, before: 1_500, narrowest: ReplicaID(2))])
+    }
+
     @Test func eachChangeIsToldOnceAndALargerSizeOnlyWhenItLasts() {
         var report = PathReport(mtuBytes: 9_000)
         let smaller = told(&report, from: 0, seconds: 10, unicast: 0b110, mtu: 1_500)

@@ -44,14 +44,17 @@ public struct PathReport: Sendable {
     }
 
     /// The next change to tell, if any.
+    ///
+    /// - Parameter overrun: the members whose links are too slow for the load. Such a link loses probes of any kind, so a change on the way
+    ///   to one of them is told only if it outlasts that.
     public mutating func take(
         now: UInt64, unicastMembers: @autoclosure () -> UInt16, mtuBytes found: @autoclosure () -> Int,
-        narrowest: @autoclosure () -> ReplicaID
+        narrowest: @autoclosure () -> ReplicaID, overrun: @autoclosure () -> MemberSet = MemberSet()
     ) -> PathChange? {
         guard added.isEmpty else { return added.removeFirst() }
         guard now >= dueAt else { return nil }
-        let present = unicastMembers()
-        let changed = self.unicastMembers ^ present
+        let (present, overrun) = (unicastMembers(), overrun())
+        let changed = (self.unicastMembers ^ present) & ~overrun.bits
         if changed != 0 {
             let bit = changed & (0 &- changed)
             let member = ReplicaID(bit.trailingZeroBitCount)
@@ -60,6 +63,7 @@ public struct PathReport: Sendable {
         }
         dueAt = now + Self.everyNanoseconds
         let mtuBytes = found()
+        guard mtuBytes >= self.mtuBytes || !overrun.contains(narrowest()) else { return nil }
         if mtuBytes != latest.mtuBytes { latest = (mtuBytes, now) }
         guard mtuBytes < self.mtuBytes || mtuBytes > self.mtuBytes && now >= latest.since + Self.steadyNanoseconds
         else {

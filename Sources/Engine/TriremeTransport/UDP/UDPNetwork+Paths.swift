@@ -117,9 +117,10 @@ extension UDPNetwork {
 
     /// What an operator should know next, if anything.
     public mutating func takePathChange(now: UInt64) -> PathChange? {
+        let transport = packets
         let change = pathReport.take(
             now: now, unicastMembers: options.unicastOnly ? 0 : probes.unicastMembers, mtuBytes: paths.mtuBytes,
-            narrowest: paths.narrowest)
+            narrowest: paths.narrowest, overrun: transport?.slowMembers ?? MemberSet())
         if case .unicast = change { counters.multicastLosses &+= 1 }
         return change
     }

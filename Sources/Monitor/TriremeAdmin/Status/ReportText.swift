@@ -160,7 +160,9 @@ package enum ReportText {
     }
 
     private static func role(_ report: ReplicaReport) -> String {
-        let sequencer = report.sequencer.map { "replica \($0), the sequencer" } ?? "no sequencer"
+        // During an election, the report of a former sequencer still names itself.
+        let sequencer =
+            report.sequencer.flatMap { $0 == report.me ? nil : "replica \($0), the sequencer" } ?? "no sequencer"
         let own = report.members.indices.contains(report.me) ? report.members[report.me] : ReplicaReport.Member()
         let witness = own.role == .witness ? ", as a witness" : ""
         switch report.role {
@@ -237,6 +239,10 @@ package enum ReportText {
             .init(
                 name: "hasDiverged",
                 value: .bool(report.members.indices.contains(report.me) && report.members[report.me].state.differs)),
+            .init(name: "isOverloaded", value: .bool(report.isOverloaded)),
+            .init(name: "slowModes", value: .unsigned(report.slowModes)),
+            .init(name: "awaitedMembers", value: .unsigned(UInt64(report.awaitedMembers.bits))),
+            .init(name: "faultyLinks", value: .unsigned(UInt64(report.faultyLinks.bits))),
             .init(name: "alarms", value: .array(alarms(report).map(JSON.string))),
             .init(name: "members", value: .array(members)),
         ]
