@@ -108,6 +108,37 @@ struct LayoutTests {
         try check(Side.allCases)
     }
 
+    @Test func optionalsInEveryCombination() throws {
+        struct Order: Equatable {
+            var side = Side.sell
+            var limit: UInt32?
+            var lifetime: Duration?
+            var isHidden = true
+            var tier: UInt8?
+            var pair: Pair<UInt8, UInt64>?
+            var last: UInt16 = .max
+        }
+        enum Tagged: Equatable {
+            case a(UInt64?)
+            case b(UInt64?)
+            case c(Int32?, Int32?)
+            case d, e
+        }
+        let orders = (0..<16).map {
+            Order(
+                limit: $0 & 1 == 0 ? nil : .max, lifetime: $0 & 2 == 0 ? nil : .seconds(-1),
+                tier: $0 & 4 == 0 ? nil : 1,
+                pair: $0 & 8 == 0 ? nil : Pair(first: .max, second: .max))
+        }
+        try check(orders)
+        try check(orders.flatMap { [Either<Order, Order>.left($0), .right($0)] } + [.neither, .other])
+        try check([Tagged.a(nil), .a(0), .b(nil), .b(.max), .c(nil, 1), .c(1, nil), .c(nil, nil), .c(-1, -1), .d, .e])
+        try check([UInt8?.none, 0, 1])
+        try check([Int??.none, .some(nil), 1])
+        try check([Padded?.none, Padded()])
+        try check([Pair(first: Bool?.none, second: Int?.some(1)), Pair(first: false, second: nil)])
+    }
+
     @Test func genericEnums() throws {
         try check([Either<UInt8, Padded>.left(1), .right(Padded()), .neither, .other])
         try check([Either<String, [Bool]>.left("x"), .right([true]), .neither, .other])

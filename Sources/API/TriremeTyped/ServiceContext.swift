@@ -53,9 +53,15 @@ public struct ServiceContext<Service: ReplicatedService>: ~Copyable {
     ///
     /// Until every member has a new case or field, the feed omits that event or that field.
     @inlinable public mutating func emit(_ event: Service.Event) {
-        let runtime = runtime.takeUnretainedValue()
         events.pointee.cause = cause
-        guard runtime.rules?.events == nil else { return runtime.emit(limited: event, to: events) }
-        runtime.wires.event.withBytes(of: event, using: &runtime.buffer) { events.pointee.emit($0) }
+        withRuntime { runtime in
+            guard !runtime.limitsEvents else { return runtime.emit(limited: event, to: events) }
+            runtime.wires.event.withBytes(of: event, using: &runtime.buffer) { events.pointee.emit($0) }
+        }
+    }
+
+    /// The runtime outlives the context. A retain would wait for all of the command's earlier writes to memory.
+    @inlinable @inline(__always) func withRuntime<Result>(_ body: (ServiceRuntime<Service>) -> Result) -> Result {
+        runtime._withUnsafeGuaranteedRef(body)
     }
 }

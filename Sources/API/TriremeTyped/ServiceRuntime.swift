@@ -17,6 +17,7 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
 
     /// `nil` where the service's own types decide what is valid.
     @usableFromInline @exclusivity(unchecked) private(set) var rules: SchemaRules?
+    @usableFromInline @exclusivity(unchecked) private(set) var limitsEvents: Bool = false
     package let initialDigest: UInt64
     package var types: ServiceTypes { wires.types }
     package var terms: ServiceTerms = ServiceTerms()
@@ -38,7 +39,9 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
         self.initialDigest = initialDigest
     }
 
-    package func obey(_ rules: SchemaRules?) { (self.rules, omittedEvents) = (rules, 0) }
+    package func obey(_ rules: SchemaRules?) {
+        (self.rules, limitsEvents, omittedEvents) = (rules, rules?.events != nil, 0)
+    }
     package func allow(queues: Bool) { participant.hasQueues = queues }
 
     func digest(with service: Service) -> UInt64 {

@@ -1,4 +1,5 @@
 // A typed service with timers. It has a protocol of its own, so that the compiler refuses a timer that nothing would handle.
+import TriremeStateMachine
 
 /// A service that acts at an agreed time. Its context sets and cancels timers.
 public protocol TimedService: ReplicatedService {
@@ -19,19 +20,19 @@ extension ServiceContext where Service: TimedService {
     /// Timers are part of the state, and each partition has its own. They fire in the order of time, and then of number.
     ///
     /// - Parameter time: in microseconds since 1970. One that is not after ``now`` counts as the next microsecond.
-    public mutating func schedule(_ timer: UInt64, at time: UInt64) {
+    @inlinable public mutating func schedule(_ timer: UInt64, at time: UInt64) {
         // So no timer fires within the time that has set it, however the commands are batched.
-        runtime.takeUnretainedValue().timers.set(timer, at: max(time, now + 1))
+        withRuntime { $0.timers.set(timer, at: max(time, now + 1)) }
     }
 
     /// Sets a timer that is due so long after ``now``. Any duration is safe, also one that a client has chosen.
-    public mutating func schedule(_ timer: UInt64, after delay: Duration) {
+    @inlinable public mutating func schedule(_ timer: UInt64, after delay: Duration) {
         let microseconds = max(0, delay.attoseconds / 1_000_000_000_000)
         schedule(timer, at: UInt64(clamping: Int128(now) + microseconds))
     }
 
     /// Cancels a timer, and returns whether it was set.
-    @discardableResult public mutating func cancel(_ timer: UInt64) -> Bool {
-        runtime.takeUnretainedValue().timers.cancel(timer)
+    @inlinable @discardableResult public mutating func cancel(_ timer: UInt64) -> Bool {
+        withRuntime { $0.timers.cancel(timer) }
     }
 }

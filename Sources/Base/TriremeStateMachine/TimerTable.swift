@@ -24,6 +24,8 @@ struct TimerTable: Sendable {
 
     subscript(id: UInt64) -> UInt64? { id == Self.vacant ? timeOfVacant : find(id).map { buckets[$0].time } }
 
+    func contains(_ entry: Entry) -> Bool { self[entry.id] == entry.time }
+
     /// Returns the timer's former time.
     mutating func update(_ entry: Entry) -> UInt64? {
         if entry.id == Self.vacant { return exchange(&timeOfVacant, with: entry.time) }
@@ -55,7 +57,7 @@ struct TimerTable: Sendable {
         return time
     }
 
-    private func find(_ id: UInt64) -> Int? {
+    @inline(__always) private func find(_ id: UInt64) -> Int? {
         guard used > 0 else { return nil }
         let index: Int = probe(for: id)
         return buckets[index].id == id ? index : nil

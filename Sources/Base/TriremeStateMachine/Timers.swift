@@ -5,7 +5,7 @@
 /// Return ``next`` from ``StateMachine/nextTimer``, and call ``takeDue(at:)`` in ``StateMachine/fire(at:)``. They are part of the state:
 /// write them into snapshots, and add their ``digest``.
 ///
-/// Setting, cancelling and taking a timer cost O(log n), amortized. ``next`` and ``digest`` cost O(1).
+/// Setting, cancelling and taking a timer cost O(log n), amortized, and O(1) while their times rise. ``next`` and ``digest`` cost O(1).
 public struct Timers: Sendable {
     struct Entry: Comparable {
         var time: UInt64
@@ -20,8 +20,7 @@ public struct Timers: Sendable {
         }
     }
     private var table: TimerTable = TimerTable()
-    /// A binary heap. Cancelled entries stay until they reach the top, or outnumber the others.
-    private var heap: [Entry] = []
+    private var order: TimerOrder = TimerOrder()
     /// The same for the same timers, whatever led to them.
     public private(set) var digest: UInt64 = 0
 
@@ -33,7 +32,7 @@ public struct Timers: Sendable {
     /// Whether no timer is set.
     public var isEmpty: Bool { count == 0 }
     /// When the earliest timer is due.
-    public var next: UInt64? { heap.first?.time }
+    public var next: UInt64? { order.first?.time }
     /// When this timer is due; `nil` if it is not set.
     public subscript(id: UInt64) -> UInt64? { table[id] }
     /// When each timer is due, by its number. It costs O(n).
@@ -45,7 +44,7 @@ public struct Timers: Sendable {
         let former: UInt64? = table.update(entry)
         guard former != time else { return }
         digest &+= entry.hash
-        push(entry)
+        order.insert(entry, table)
         if let former { forget(Entry(time: former, id: id)) }
     }
     /// Returns whether the timer was set.
@@ -56,7 +55,7 @@ public struct Timers: Sendable {
     }
     /// Removes the earliest timer if it is due at `timestamp`, and returns its number.
     public mutating func takeDue(at timestamp: UInt64) -> UInt64? {
-        guard let first = heap.first, first.time <= timestamp else { return nil }
+        guard let first = order.first, first.time <= timestamp else { return nil }
         cancel(first.id)
         return first.id
     }
@@ -76,36 +75,6 @@ public struct Timers: Sendable {
 
     private mutating func forget(_ entry: Entry) {
         digest &-= entry.hash
-        if heap.count > 2 * count + 64 {
-            heap = table.entries
-            for place in (0..<heap.count / 2).reversed() { sink(heap[place], from: place) }
-        } else if heap.first == entry {
-            repeat { removeFirst() } while heap.first.map({ table[$0.id] != $0.time }) ?? false
-        }
-    }
-    private mutating func push(_ entry: Entry) {
-        var place = heap.count
-        heap.append(entry)
-        while place > 0, entry < heap[(place - 1) / 2] {
-            heap.swapAt(place, (place - 1) / 2)
-            place = (place - 1) / 2
-        }
-    }
-    private mutating func removeFirst() {
-        let last: Entry = heap.removeLast()
-        if !heap.isEmpty { sink(last, from: 0) }
-    }
-    /// Stores the entry at `start` or below it, in place of the one at `start`.
-    private mutating func sink(_ entry: Entry, from start: Int) {
-        var entries: MutableSpan<Entry> = heap.mutableSpan
-        var place: Int = start
-        while 2 * place + 1 < entries.count {
-            var child: Int = 2 * place + 1
-            if child + 1 < entries.count { child += entries[child + 1] < entries[child] ? 1 : 0 }
-            guard entries[child] < entry else { break }
-            entries[place] = entries[child]
-            place = child
-        }
-        entries[place] = entry
+        order.forget(entry, table)
     }
 }

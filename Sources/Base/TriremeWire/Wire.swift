@@ -44,8 +44,11 @@ public struct Wire<Value>: @unchecked Sendable {
                 buffer.count = 0
                 buffer.extend(by: size).copyMemory(from: value, byteCount: size)
             } else if size <= FlatLayout.sizeLimit,
-                let flat = plan.pointee.flat ?? plan.pointee.flatCases?[Plan.tag(of: value, plan)]
+                let full = plan.pointee.flat ?? plan.pointee.flatCases?[Plan.tag(of: value, plan)]
             {
+                let flat = FlatLayout.choose(from: full) {
+                    UnsafeRawPointer(value).load(fromByteOffset: Int($0.memory), as: UInt8.self) & 1 != 0
+                }
                 flat.pointee.encode(value, size: size, into: &buffer)
             } else {
                 Plan.encode(value, plan, into: &buffer)
@@ -114,14 +117,15 @@ public struct Wire<Value>: @unchecked Sendable {
         guard size <= FlatLayout.sizeLimit, var input = bytes.baseAddress else {
             return Plan.decode(bytes, plan, into: target)
         }
-        var flat = plan.pointee.flat
+        var full = plan.pointee.flat
         if let layouts = plan.pointee.flatCases {
             guard bytes.count >= 4,
                 let tag = plan.pointee.cases.unsafelyUnwrapped.tag(of: input.loadUnaligned(as: UInt32.self))
             else { return false }
-            flat = layouts[tag]
+            full = layouts[tag]
         }
-        guard let flat else { return Plan.decode(bytes, plan, into: target) }
+        guard let full else { return Plan.decode(bytes, plan, into: target) }
+        let flat = FlatLayout.choose(from: full) { Int($0.wire) < bytes.count && bytes[Int($0.wire)] == 0 }
         guard bytes.count == flat.pointee.byteCount else { return false }
         if bytes.count < 8 {
             spare.storeBytes(of: Plan.word(of: bytes), as: UInt64.self)

@@ -2,7 +2,8 @@
 import Testing
 import TriremeStateMachine
 
-@Test(arguments: [4, 100, 600] as [UInt64]) func timersAgreeWithADictionary(ids: UInt64) throws {
+@Test(arguments: [4, 100, 600] as [UInt64], [false, true])
+func timersAgreeWithADictionary(ids: UInt64, timesMostlyRise: Bool) throws {
     var (timers, model): (Timers, [UInt64: UInt64]) = (Timers(), [:])
     var state: UInt64 = ids
     func draw(_ bound: UInt64) -> UInt64 {
@@ -11,7 +12,9 @@ import TriremeStateMachine
     }
     for step in 0..<8_000 {
         // Both include 0 and `UInt64.max`.
-        let (id, time): (UInt64, UInt64) = (draw(ids) &- 2, draw(20) &- 2)
+        let (id, time): (UInt64, UInt64) = (
+            draw(ids) &- 2, timesMostlyRise && draw(16) > 0 ? UInt64(step) : draw(20) &- 2
+        )
         let first: (key: UInt64, value: UInt64)? = model.min { ($0.value, $0.key) < ($1.value, $1.key) }
         try #require(timers.next == first?.value && timers.count == model.count && timers[id] == model[id])
         if step % 4_000 < 1_800, draw(3) > 0 {

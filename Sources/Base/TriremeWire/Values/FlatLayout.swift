@@ -1,4 +1,4 @@
-// The fast path for a whole value of numbers, truth values and enums without payloads, or for a case with such a payload.
+// The fast path for a whole value of numbers, truth values, enums without payloads and a few optionals, or for a case with such a payload.
 // It gives the same bytes and values as `ValueEncoder` and `ValueDecoder`.
 
 /// An encoding of fixed length, as moves of 8-byte words.
@@ -40,6 +40,17 @@ struct FlatLayout {
         @usableFromInline let codes: UnsafePointer<UInt32>
     }
 
+    /// The byte that says whether an optional has a value. Each combination of such bytes has a layout of its own.
+    @usableFromInline struct Flag {
+        /// Its lowest bit is set if the optional is `nil`.
+        @usableFromInline let memory: Int32
+        @usableFromInline let wire: Int32
+        /// On the wire, in this layout.
+        @usableFromInline let value: UInt8
+        /// The layout in which this optional is `nil` too. Only the flags after the last `nil` have one.
+        @usableFromInline let absent: UnsafePointer<FlatLayout>?
+    }
+
     /// Elements that a `while` loop walks, which keeps the compiler from unrolling loops that run once or twice.
     @usableFromInline struct List<Element> {
         @usableFromInline let start: UnsafePointer<Element>?
@@ -70,6 +81,19 @@ struct FlatLayout {
     @usableFromInline let extras: List<Piece>
     @usableFromInline let bytes: List<Byte>
     @usableFromInline let choices: List<Choice>
+    @usableFromInline let flags: List<Flag>
+
+    /// Finds the layout for one value, from the one in which no optional is `nil`.
+    @inlinable @inline(__always)
+    static func choose(from full: UnsafePointer<FlatLayout>, isNil: (Flag) -> Bool) -> UnsafePointer<FlatLayout> {
+        var layout = full
+        while !layout.pointee.flags.allSatisfy({
+            guard let absent = $0.absent, isNil($0) else { return true }
+            layout = absent
+            return false
+        }) {}
+        return layout
+    }
 
     /// Replaces the buffer's bytes. Each store of a word may write too much, which a later store corrects.
     @inlinable @inline(__always)
@@ -95,6 +119,10 @@ struct FlatLayout {
             output.storeBytes(of: $0.codes[Int(tag)], toByteOffset: Int($0.byte.wire), as: UInt32.self)
             return true
         }
+        _ = flags.allSatisfy {
+            output.storeBytes(of: $0.value, toByteOffset: Int($0.wire), as: UInt8.self)
+            return true
+        }
     }
 
     /// - Parameters:
@@ -118,6 +146,7 @@ struct FlatLayout {
             add(bits, at: $0.target)
             return bits & $0.bits == 0
         }
+            && flags.allSatisfy { input.load(fromByteOffset: Int($0.wire), as: UInt8.self) == $0.value }
             && choices.allSatisfy {
                 let code = input.loadUnaligned(fromByteOffset: Int($0.byte.wire), as: UInt32.self)
                 guard let tag = $0.table.tag(of: code) else { return false }
@@ -125,88 +154,5 @@ struct FlatLayout {
                 add(UInt64(truncatingIfNeeded: tag) &<< UInt64(truncatingIfNeeded: offset &* 8), at: offset & ~7)
                 return true
             }
-    }
-}
-
-// MARK: Compiling
-
-extension FlatLayout {
-    /// Gives a layout to a type, or to those of its cases that can have one.
-    static func add(to plan: PlanPointer) {
-        guard plan.pointee.size <= sizeLimit else { return }
-        let zeros = [UInt64](repeating: 0, count: plan.pointee.size / 8 + 1)
-        guard plan.pointee.kind == .enumeration else {
-            guard isFlat(plan), plan.pointee.leastBytes > 0 else { return }
-            plan.pointee.flat = immortal([FlatLayout(plan, code: nil, blank: zeros)]).baseAddress
-            return
-        }
-        let layouts = plan.pointee.members.enumerated().map { tag, member -> UnsafePointer<FlatLayout>? in
-            guard !member.isIndirect, isFlat(member.plan) else { return nil }
-            var blank = zeros
-            plan.pointee.type.add(tag: tag, to: &blank)
-            return immortal([FlatLayout(member.plan, code: member.code, blank: blank)]).baseAddress
-        }
-        if !layouts.isEmpty { plan.pointee.flatCases = immortal(layouts).baseAddress }
-    }
-
-    /// Any buffer has room for the code, the fields and the excess of the last word.
-    private static func isFlat(_ plan: PlanPointer) -> Bool {
-        plan.pointee.steps.allSatisfy { $0.action != .other && $0.action != .added }
-            && 4 + plan.pointee.leastBytes + 8 <= WireBuffer.leastCapacity
-    }
-
-    /// - Parameters:
-    ///   - plan: the type, or the payload.
-    ///   - blank: the value's memory if all fields are zero.
-    private init(_ plan: PlanPointer, code: UInt32?, blank: [UInt64]) {
-        var wire = code == nil ? 0 : 4
-        let byteCount = wire + plan.pointee.leastBytes
-        // The encoder stores a word that does not start with a number after the end.
-        var words = blank.map { Piece(target: Int32(byteCount), bits: $0) }
-        var (extras, bytes, choices) = ([Piece](), [Byte](), [Choice]())
-        for step in plan.pointee.steps {
-            if step.action == .simpleCase {
-                let codes = step.plan.pointee.members.map(\.code)
-                let mask = UInt8.max >> UInt8(codes.count - 1).leadingZeroBitCount
-                choices.append(
-                    Choice(
-                        byte: Byte(memory: Int32(step.offset), wire: Int32(wire), mask: mask),
-                        table: step.plan.pointee.cases!, codes: immortal(codes).baseAddress!))
-                wire += 4
-                continue
-            }
-            var memory = step.offset
-            while memory < step.offset + step.byteCount {
-                let (word, place) = memory.quotientAndRemainder(dividingBy: 8)
-                let count = min(8 - place, step.offset + step.byteCount - memory)
-                // A load must not pass the end of the bytes.
-                let source = min(wire, max(byteCount - 8, 0))
-                var piece = Piece(
-                    source: Int32(source), target: Int32(word * 8),
-                    rotation: UInt64(((place - (wire - source)) * 8) & 63),
-                    mask: (UInt64.max >> (64 - count * 8)) << (place * 8))
-                if step.action == .copy, words[word].mask == 0 {
-                    piece.target = place == 0 ? Int32(wire) : words[word].target
-                    piece.bits = words[word].bits
-                    words[word] = piece
-                } else {
-                    piece.bits = step.action == .bool ? 0xFE << (place * 8) : 0
-                    extras.append(piece)
-                }
-                if step.action == .bool || place != 0 {
-                    bytes += (0..<count).map {
-                        Byte(memory: Int32(memory + $0), wire: Int32(wire + $0), mask: step.action == .bool ? 1 : .max)
-                    }
-                }
-                memory += count
-                wire += count
-            }
-        }
-        (self.byteCount, self.code, self.words) = (byteCount, code ?? 0, immortal(words).baseAddress!)
-        wholeWords =
-            words.enumerated().prefix {
-                $1.mask == .max && $1.source == 4 + $0 * 8 && $1.target == $1.source && $1.bits == 0
-            }.count
-        (self.extras, self.bytes, self.choices) = (List(extras), List(bytes), List(choices))
     }
 }

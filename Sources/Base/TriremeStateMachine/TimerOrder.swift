@@ -1,0 +1,71 @@
+// Finds the earliest timer.
+
+/// Timers with one lifetime, such as leases, come in the order in which they fire. A queue takes those, and a binary heap takes the others.
+///
+/// The entry of a cancelled timer stays until it is the first, or until such entries outnumber the others. The table says which these are.
+struct TimerOrder: Sendable {
+    typealias Entry = Timers.Entry
+
+    /// It ascends from `head` on.
+    private var queue: [Entry] = []
+    private var head: Int = 0
+    private var heap: [Entry] = []
+
+    var first: Entry? { head < queue.count ? min(queue[head], heap.first ?? queue[head]) : heap.first }
+
+    /// The table has the entry already.
+    mutating func insert(_ entry: Entry, _ table: borrowing TimerTable) {
+        // Otherwise one distant timer would keep all later ones out of the queue.
+        if !fitsQueue(entry), case let last = queue.removeLast(), table.contains(last) { push(last) }
+        if fitsQueue(entry) { queue.append(entry) } else { push(entry) }
+    }
+
+    /// The table no longer has the entry.
+    mutating func forget(_ entry: Entry, _ table: borrowing TimerTable) {
+        guard queue.count - head + heap.count <= 2 * table.count + 64 else { return keepOnly(table) }
+        if heap.first == entry {
+            repeat { pop() } while heap.first.map({ !table.contains($0) }) ?? false
+        }
+        guard head < queue.count, queue[head] == entry else { return }
+        repeat { head += 1 } while head < queue.count && !table.contains(queue[head])
+        if 2 * head >= queue.count { queue.removeFirst(exchange(&head, with: 0)) }
+    }
+
+    private func fitsQueue(_ entry: Entry) -> Bool { head == queue.count || queue[queue.count - 1] < entry }
+
+    private mutating func keepOnly(_ table: borrowing TimerTable) {
+        (queue, heap) = (queue[head...].filter { table.contains($0) }, heap.filter { table.contains($0) })
+        head = 0
+        // A timer that was cancelled, and then set to the same time, may have two entries.
+        if queue.count + heap.count > table.count { (queue, heap) = ([], table.entries) }
+        for place in (0..<heap.count / 2).reversed() { sink(heap[place], from: place) }
+    }
+
+    private mutating func push(_ entry: Entry) {
+        var place = heap.count
+        heap.append(entry)
+        while place > 0, entry < heap[(place - 1) / 2] {
+            heap.swapAt(place, (place - 1) / 2)
+            place = (place - 1) / 2
+        }
+    }
+
+    private mutating func pop() {
+        let last: Entry = heap.removeLast()
+        if !heap.isEmpty { sink(last, from: 0) }
+    }
+
+    /// Stores the entry at `start` or below it, in place of the one at `start`.
+    private mutating func sink(_ entry: Entry, from start: Int) {
+        var entries: MutableSpan<Entry> = heap.mutableSpan
+        var place: Int = start
+        while 2 * place + 1 < entries.count {
+            var child: Int = 2 * place + 1
+            if child + 1 < entries.count { child += entries[child + 1] < entries[child] ? 1 : 0 }
+            guard entries[child] < entry else { break }
+            entries[place] = entries[child]
+            place = child
+        }
+        entries[place] = entry
+    }
+}
