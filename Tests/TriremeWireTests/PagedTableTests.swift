@@ -1,4 +1,5 @@
 // A `LargeDictionary` that is large enough for pages, beside a simple model; and the digests that its rows cache.
+import Glibc
 import Synchronization
 import Testing
 import TriremeStateMachine
@@ -110,7 +111,7 @@ private struct Watched: WireRepresentable {
     }
 
     /// Its directory grows a second level, and loses it again.
-    @Test func removalsGiveTheMemoryBack() {
+    @Test func removalsReleaseTheirValues() {
         final class Box {}
         var table = LargeDictionary(uniqueKeysWithValues: (0..<9_000).map { ($0, Box()) })
         weak let (removed, kept) = (table[8], table[8_999])
@@ -118,6 +119,19 @@ private struct Watched: WireRepresentable {
         #expect(removed == nil && kept != nil && table.keys.sorted() == Array(8_400..<9_000))
         table[8_999] = nil
         #expect(kept == nil)
+    }
+
+    /// It runs in a process of its own, since other tests allocate too.
+    @Test func removalsGiveTheMemoryBack() async {
+        await #expect(processExitsWith: .success) {
+            func allocatedBytes() -> Int { mallinfo2().uordblks }
+            let before = allocatedBytes()
+            var table = LargeDictionary(uniqueKeysWithValues: (0..<40_000).lazy.map { ($0, $0) })
+            let full = allocatedBytes() - before
+            for key in 0..<40_000 where key % 10 != 0 { table[key] = nil }
+            let left = allocatedBytes() - before
+            #expect(full < 40 * 40_000 && left <= full / 5 && table.count == 4_000)
+        }
     }
 
     @Test func anEarlierReleaseGetsTheTablesOrder() throws {
@@ -175,6 +189,17 @@ private struct Watched: WireRepresentable {
         }
         #expect(error?.description.contains("has changed in memory without a command") == true)
         #expect(try Wire().digest(of: table) != before, "the replicas now find the difference")
+    }
+
+    @Test func damageInOneTableHidesNoneInAnother() throws {
+        let tables = try (0..<2).map { _ in
+            var table = LargeDictionary(uniqueKeysWithValues: (0..<2_000).map { ($0, $0) })
+            let value = withUnsafeMutablePointer(to: &table[1_500, default: 0]) { $0 }
+            _ = try Wire().digest(of: table)
+            value.pointee ^= 4
+            return table
+        }
+        for table in tables { #expect(throws: WireError.self) { try snapshot(of: table) } }
     }
 
     @Test func aSnapshotWithOneKeyTwiceIsRefused() throws {

@@ -50,6 +50,9 @@ import CTriremeMemory
         trm_word32_acquire(digestEpoch) == epoch ? trm_word64_load(digestSum) : nil
     }
 
+    /// Of any epoch, since another table's damage may have ended the one in which a snapshot took its digest.
+    var lastDigest: UInt64? { trm_word32_acquire(digestEpoch) == 0 ? nil : trm_word64_load(digestSum) }
+
     /// Several threads may do this at once. A shared row does not change, so they all store the same sum.
     func remember(digest: UInt64, in epoch: UInt32) {
         trm_word64_store(digestSum, digest)

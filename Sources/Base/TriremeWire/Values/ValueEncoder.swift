@@ -148,7 +148,7 @@ struct ValueEncoder {
             return spill.pointee.count(count * (max(plan.inner.pointee.leastBytes, 1) + valueBytes))
         }
         let isOwned = spill?.pointee.owns(value) == true
-        if verifies, var rows = adapter.rows(of: value) {
+        if verifies || spill != nil, var rows = adapter.rows(of: value) {
             if let spill, spill.pointee.takesStoredOrder || rows.pages == nil {
                 if isOwned { adapter.removeAll(.init(mutating: value)) }
                 return rows.drain { verify($0, ofTable: plan) && encode($0, ofTable: plan) }
@@ -172,7 +172,7 @@ struct ValueEncoder {
 
     /// Periodic digests do not read a row that has not changed. So a snapshot checks the row's cached digest, or it might not load.
     private mutating func verify(_ run: EntryRun, ofTable plan: PlanPointer) -> Bool {
-        guard let cached = run.row.digest(in: DigestEpoch.current) else { return true }
+        guard verifies, let cached = run.row.lastDigest else { return true }
         var digester = Digester(levels: levelsLeft)
         guard digester.digest(run, ofTable: plan) != cached, !digester.isTooDeep else { return true }
         DigestEpoch.advance()
