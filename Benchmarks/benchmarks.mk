@@ -24,7 +24,7 @@
 #   make bench-remote [ARGS="…"]    CPU time and latency of a client over TCP beside one in a thread
 #   make bench-instructions [ARGS="…"]   instructions, system calls and wake-ups of one lone command
 #   make bench-turns [ARGS="…"]          its turns, datagrams and writes, and the instructions that its client waits for
-#   make bench-check [ARGS=--record]     those counts, and the ones at full load, against the recorded ones (root)
+#   make bench-check [ARGS=--record]     those counts, the ones at full load and the ledger's, against the recorded ones (root)
 #   make bench-compression [ARGS="…"]  throughput with compression beside that without: on slow links (root), on the disk, of random bytes
 #   make bench-exchange [SECONDS=N] orders a second and latencies of Examples/Exchange
 #   make bench-ledger [ARGS="ACCOUNTS TRANSFERS"]   a ledger with large tables beside one without, its snapshot and its restart
@@ -32,7 +32,7 @@
 #   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   a bare program of the same work beside Trireme, by turns
 
 .PHONY: bench-moves bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-pauses bench-byzantine bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
-  bench-overload bench-yardstick bench-shards bench-c bench-typed bench-exchange bench-ledger bench-encryption bench-remote bench-instructions bench-turns bench-check bench-block-requests bench-compression
+  bench-overload bench-yardstick bench-shards bench-c bench-typed bench-exchange build-ledger bench-ledger bench-encryption bench-remote bench-instructions bench-turns bench-check bench-block-requests bench-compression
 bench-network: build
 	Benchmarks/network/$(if $(ARGS),run $(ARGS),conditions.py $(ROWS))
 
@@ -70,7 +70,7 @@ bench-instructions: build
 bench-turns: build
 	Benchmarks/compare/turns $(ARGS)
 
-bench-check: build
+bench-check: build build-ledger
 	Benchmarks/compare/counts $(ARGS)
 
 bench-compression: build
@@ -112,8 +112,10 @@ bench-c: test-setup
 bench-exchange: setup
 	swift run -c release --package-path Examples/Exchange exchange-bench $(SECONDS)
 
-bench-ledger: setup
+build-ledger: setup
 	@Tools/build 'the ledger' --product ledger-bench
+
+bench-ledger: build-ledger
 	.build/release/ledger-bench $(ARGS)
 
 micro-bench: setup

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Measures etcd, Valkey and Aeron Cluster, interleaved with Trireme, and prints a Markdown table.
+"""Measures etcd, Valkey, Aeron Cluster and TigerBeetle, interleaved with Trireme, and prints a Markdown table.
 
-TRIREME, ETCD and VALKEY name the binaries, and AERON a jar or a built checkout.
+TRIREME, LEDGER, ETCD, VALKEY and TIGERBEETLE name the binaries, and AERON a jar or a built checkout.
 Benchmarks/peers/README.md describes the method."""
 import argparse
 import os
@@ -18,6 +18,7 @@ sys.path += [str(pathlib.Path(__file__).resolve().parents[1] / folder) for folde
 import aeron
 import key_value
 import paired
+import tigerbeetle
 from trial import PORTS, Failure, Figures, Load, Missing, System, Trial, check_ports, output, program
 
 Maker = Callable[[pathlib.Path], System]
@@ -25,6 +26,7 @@ Maker = Callable[[pathlib.Path], System]
 SUITES: list[tuple[list[Load], Maker, dict[str, Maker]]] = [
     (key_value.LOADS, key_value.TriremeStore, {"etcd": key_value.Etcd, "valkey": key_value.Valkey}),
     (aeron.LOADS, aeron.TriremeCounter, {"aeron": aeron.Aeron}),
+    (tigerbeetle.LOADS, tigerbeetle.TriremeLedger, {"tigerbeetle": tigerbeetle.TigerBeetle}),
 ]
 COLUMNS = ["load", "peer", "peer's commands/s", "p50 / p99, ms", "Trireme's commands/s", "p50 / p99, ms", "ratio", "range"]
 
@@ -152,8 +154,8 @@ def main() -> int:
             print(*rows, sep="\n")
     if not comparison.measured:
         raise Failure("nothing was measured")
-    print(f"\nTrireme {version} on {len(os.sched_getaffinity(0))} cores; three members, commands of 64 bytes; "
-          f"medians of {options.rounds} × {options.seconds:g} s, interleaved. A ratio above 1 favours Trireme.")
+    print(f"\nTrireme {version} on {len(os.sched_getaffinity(0))} cores; three members; medians of {options.rounds} interleaved runs. "
+          f"But for the ledger, a run takes {options.seconds:g} s, and a command has 64 bytes. A ratio above 1 favours Trireme.")
     return 1 if comparison.failed else 0
 
 

@@ -21,20 +21,26 @@ struct Cost {
 
 final class Trial<Service: ReplicatedService & Sendable>
 where Service.Command == Entry, Service.Reply == Verdict, Service.Query == Void, Service.Answer == Int {
-    private static var address: String { "127.0.0.1:24610" }
     private static var groupCommands: Int { 1_000 }
     private static var groupsInFlight: Int { 8 }
 
-    private let configuration: Configuration = Configuration(
-        clusterID: .random(), members: (0..<3).map { .init(id: $0, address: "127.0.0.1") }, interface: "lo",
-        group: .init(address: "239.77.5.10", port: 24_600))
+    private let configuration: Configuration
+    private let address: String
+    private let directory: String
     private let initial: Service
     private var replicas: [ServiceReplica<Service>] = []
     private(set) var records: Int = 0
+    /// Of the groups of the last ``submit(count:_:)``, in ascending order.
+    private(set) var latencies: [Duration] = []
 
-    private var directory: String { "/var/tmp/ledger-bench-\(configuration.clusterID)" }
-
-    init(_ initial: Service) { self.initial = initial }
+    init(_ initial: Service, _ options: Options) {
+        self.initial = initial
+        configuration = Configuration(
+            clusterID: .random(), members: (0..<3).map { .init(id: $0, address: "127.0.0.1") }, interface: "lo",
+            group: .init(address: "239.77.5.10", port: options.port))
+        address = "127.0.0.1:\(options.port + 10)"
+        directory = "\(options.directory)/ledger-bench-\(configuration.clusterID)"
+    }
 
     deinit {
         for replica in replicas { replica.stop() }
@@ -52,24 +58,29 @@ where Service.Command == Entry, Service.Reply == Verdict, Service.Query == Void,
 
     /// Ends when every replica has executed all of them.
     func submit(count: Int, _ entry: @escaping @Sendable (Int) -> Entry) async throws -> Cost {
-        let listener = try replicas[0].listen(on: Self.address)
+        let listener = try replicas[0].listen(on: address)
         defer { listener.stop() }
-        let remote = try await RemoteService<Service>(RemoteSettings(addresses: [Self.address]))
+        let remote = try await RemoteService<Service>(RemoteSettings(addresses: [address]))
         let (size, tasks) = (Self.groupCommands, Self.groupsInFlight)
         records += count
         let cost = try await Cost {
-            try await withThrowingDiscardingTaskGroup { group in
+            latencies = try await withThrowingTaskGroup(of: [Duration].self) { group in
                 for task in 0..<tasks {
                     group.addTask {
+                        var latencies: [Duration] = []
                         for first in stride(from: task * size, to: count, by: tasks * size) {
                             let entries = (first..<min(first + size, count)).map(entry)
+                            let sentAt = ContinuousClock.now
                             let verdicts = try await remote.submit(contentsOf: entries).get()
+                            latencies.append(.now - sentAt)
                             if let other = verdicts.first(where: { $0 != .accepted }) {
                                 throw Failure(description: "the ledger has answered \(other)")
                             }
                         }
+                        return latencies
                     }
                 }
+                return try await group.reduce([], +).sorted()
             }
             try await checkRecords()
         }
