@@ -59,7 +59,7 @@ extension PartitionedService {
         _ batch: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter
     ) {
         runtime.execute(
-            batch, replies: &replies, prefetch: { prefetch($0, with: $1) },
+            batch, replies: &replies, prefetch: { runtime.lookahead.prefetch($0, for: &self) },
             { command, context in
                 guard Self.partition(of: command) == nil else { return .executed(execute(command, in: &context)) }
                 return ServicePartitions.execute(command, inOnly: &self, context)

@@ -122,7 +122,7 @@ extension ReplicatedService {
         _ batch: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter
     ) {
         runtime.execute(
-            batch, replies: &replies, prefetch: { prefetch($0, with: $1) },
+            batch, replies: &replies, prefetch: { runtime.lookahead.prefetch($0, for: &self) },
             { command, context in .executed(execute(command, in: &context)) })
     }
 

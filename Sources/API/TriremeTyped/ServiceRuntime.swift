@@ -29,14 +29,11 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     /// See ``ServiceContext/member``.
     var member: Int?
     private var omittedEvents: Int = 0
-    /// False once the service's `prefetch` has turned out to be the default.
-    @usableFromInline @exclusivity(unchecked) var prefetches: Bool = true
-    /// The entries of so many commands stay in the first-level cache until those execute.
-    @inlinable static var prefetchedCommands: Int { 8 }
+    @usableFromInline let lookahead: Lookahead<Service>
 
     init(_ wires: ServiceWires<Service>, initialDigest: UInt64, signal: ShardSignal?) {
         (self.wires, participant) = (wires, TypedParticipant(Service.self, signal: signal))
-        self.initialDigest = initialDigest
+        (self.initialDigest, lookahead) = (initialDigest, Lookahead(wires.command))
     }
 
     package func obey(_ rules: SchemaRules?) {
@@ -92,20 +89,20 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     ///
     /// - Parameters:
     ///   - undecoded: gives the reply to bytes that are not a command.
-    ///   - prefetch: the service's hook.
+    ///   - prefetch: gets the commands that come next.
     @inlinable @inline(__always)
     func execute(
         _ batch: borrowing CommandBatch, replies: inout ReplyWriter,
         undecoded: (UnsafeRawBufferPointer, borrowing ServiceContext<Service>) -> [UInt8] = { _, _ in [] },
-        prefetch: (Service.Command, Prefetcher) -> Void = { _, _ in },
+        prefetch: (CommandBatch.Commands) -> Void = { _ in },
         _ body: (Service.Command, inout ServiceContext<Service>) -> Outcome
     ) {
         let (wires, now, version, grammar) = (wires, batch.timestamp, batch.version, rules?.commands)
         withUnsafeMutablePointer(to: &replies) { replies in
             var commands = batch.commands
             for index in 0..<batch.count {
-                if index % Self.prefetchedCommands == 0, index + 1 < batch.count, prefetches {
-                    self.prefetch(next: commands, by: prefetch)
+                if index % Lookahead<Service>.commands == 0, index + 1 < batch.count, lookahead.isWanted {
+                    prefetch(commands)
                 }
                 guard let bytes = commands.next() else { return }
                 guard bytes.withUnsafeBytes({ grammar?.allows($0) != false }),
@@ -130,22 +127,6 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
                 }
             }
         }
-    }
-
-    @inlinable @inline(__always)
-    func prefetch(next commands: CommandBatch.Commands, by hook: (Service.Command, Prefetcher) -> Void) {
-        var isWanted = true
-        withUnsafeMutablePointer(to: &isWanted) { isWanted in
-            for pass in 0..<2 {
-                var ahead = commands
-                for _ in 0..<Self.prefetchedCommands {
-                    guard let bytes = ahead.next() else { break }
-                    guard let command = bytes.withUnsafeBytes({ wires.command.value(from: $0) }) else { continue }
-                    hook(command, Prefetcher(wantsEntries: pass == 1, isWanted: isWanted))
-                }
-            }
-        }
-        prefetches = isWanted
     }
 
     /// For a command that was refused, or a step, which may have committed a transaction's commands.

@@ -109,6 +109,17 @@ public struct Wire<Value>: @unchecked Sendable {
         }
     }
 
+    /// What ``initialize(_:from:)`` may write.
+    @inlinable package static var roomBytes: Int { (MemoryLayout<Value>.size + 15) & ~15 + 16 }
+
+    /// As ``value(from:)``, without copies of a large value. Returns whether the target is initialized.
+    ///
+    /// - Parameter target: ``roomBytes``, aligned to 16.
+    @inlinable @inline(__always)
+    package func initialize(_ target: UnsafeMutableRawPointer, from bytes: UnsafeRawBufferPointer) -> Bool {
+        decode(bytes, into: target, spare: target + Self.roomBytes - 8)
+    }
+
     @inlinable @inline(__always)
     func decode(_ bytes: UnsafeRawBufferPointer, into target: UnsafeMutableRawPointer, spare: UnsafeMutableRawPointer)
         -> Bool
