@@ -212,7 +212,8 @@ import TriremeSimulator
         cluster.offer(at: 0, commandsPerSecond: 100, bytes: 40_000)
         cutOff(2, of: cluster, seconds: 10)
         cluster.run(seconds: 3)
-        #expect(cluster.latencies(seconds: 15).p99 < 20_000_000)
+        #expect(cluster.latencies(seconds: 3).longest < 250_000_000, "a queue passes for distance only for a moment")
+        #expect(cluster.latencies(seconds: 12).p99 < 20_000_000)
     }
 
     @Test(arguments: [(10.0, 2_000_000), (40, 2_000_000), (10, 50_000)])

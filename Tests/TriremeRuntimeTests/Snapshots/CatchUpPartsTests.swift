@@ -134,6 +134,16 @@ import TriremeRuntime
         }
     }
 
+    @Test func aBurstFromAQueueIsNoGain() {
+        var (work, now) = (CatchUpPacer.Work(), UInt64(0))
+        var pacer = CatchUpPacer(work: work, doneBytes: 0, now: now)
+        for _ in 0..<30 {
+            (work.payloadBytes, now) = (work.payloadBytes + 1e5, now + CatchUpPacer.periodNanoseconds)
+            pacer.measure(work, doneBytes: 250_000, isSlowed: false, now: now)
+        }
+        #expect(!pacer.isGaining(now: now))
+    }
+
     /// A new fetch begins every second, and the log never lasts for a trial of two.
     @Test func aMemberThatNeverGainsGetsEverRarerTrials() {
         let second: UInt64 = 1_000_000_000

@@ -29,6 +29,8 @@ package struct CatchUpPacer {
     package static var periodNanoseconds: UInt64 { 100_000_000 }
     /// The rates are averages over about so many periods.
     private static var periodsAveraged: Double { 10 }
+    /// A queue may deliver much at once, so fewer periods prove no gain.
+    private static var periodsForGain: Double { 4 }
     /// A member may stop gaining for so long, and for a quarter of the time that it has gained: it also has to check its state, for example.
     private static var graceNanoseconds: UInt64 { 3_000_000_000 }
     /// The share of the room that the pace plans to use. The rest covers wrong estimates.
@@ -75,7 +77,7 @@ package struct CatchUpPacer {
         if isOwnPace || present.streamBytes > load.streamBytes { load = present }
         let done = Double(doneBytes - min(doneBytes, start.doneBytes))
         speed += (done / seconds - speed) / periods
-        if done > 0, hasSeenLoad, speed > load.streamBytes { gain = (now, speed) }
+        if done > 0, hasSeenLoad, periods >= Self.periodsForGain, speed > load.streamBytes { gain = (now, speed) }
     }
 
     /// The time between two batches of the whole cluster at which the room lasts; 0 if the writes may keep their pace.
@@ -101,6 +103,7 @@ package struct CatchUpPacer {
             if gain != nil, isPressed { return gap }
         }
         let length = CatchUpTrial.nanoseconds(roundTrip: roundTrip)
+        trial.limit(toNanoseconds: length, now: now)
         guard length > 0, let gap = gap(toLast: Double(length) / 1e9, room),
             trial.request(nanoseconds: length, now: now)
         else {

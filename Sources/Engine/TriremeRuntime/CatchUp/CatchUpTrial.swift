@@ -43,6 +43,11 @@ package struct CatchUpTrial {
     /// Cuts a running trial short, and so its pause.
     package mutating func end(now: UInt64) { if let last, last.contains(now) { self.last = last.lowerBound..<now } }
 
+    /// Ends a trial that has lasted so long. The round trip at its beginning may have been mostly a queue.
+    package mutating func limit(toNanoseconds length: UInt64, now: UInt64) {
+        if let last, now >= last.lowerBound + length { end(now: now) }
+    }
+
     package func isRunning(now: UInt64) -> Bool { last?.contains(now) ?? false }
 
     /// The log would not last for a trial of this length. Returns whether one runs; a fetch that has had that time already gets none.
