@@ -1,5 +1,5 @@
 // A `LargeDictionary` that is large enough for pages, beside a simple model; and the digests that its rows cache.
-import Glibc
+import CAllocations
 import Synchronization
 import Testing
 import TriremeStateMachine
@@ -124,7 +124,7 @@ private struct Watched: WireRepresentable {
     /// It runs in a process of its own, since other tests allocate too.
     @Test func removalsGiveTheMemoryBack() async {
         await #expect(processExitsWith: .success) {
-            func allocatedBytes() -> Int { mallinfo2().uordblks }
+            func allocatedBytes() -> Int { Int(trm_heap_bytes()) }
             let before = allocatedBytes()
             var table = LargeDictionary(uniqueKeysWithValues: (0..<40_000).lazy.map { ($0, $0) })
             let full = allocatedBytes() - before
@@ -200,6 +200,7 @@ private struct Watched: WireRepresentable {
             return table
         }
         for table in tables { #expect(throws: WireError.self) { try snapshot(of: table) } }
+        #expect(try !snapshot(of: tables[0]).isEmpty, "the damage fails only one snapshot")
     }
 
     @Test func aSnapshotWithOneKeyTwiceIsRefused() throws {

@@ -179,27 +179,34 @@ import TriremeRuntime
         #expect(!isGranted)
     }
 
-    /// Each transfer slows the writes for a second. Returns the seconds of rest before each.
-    private func rests(installs: Bool = true, hasOutages: Bool = false, calmSeconds: UInt64 = 1) -> [UInt64] {
+    enum Fall: CaseIterable { case atOnce, afterSilentRestore, beforeInstall, afterOutage, afterRestart, afterCalm }
+
+    /// Each transfer slows the writes for a second.
+    @Test(arguments: Fall.allCases) func onlyRelapsesInARowGetARest(fall: Fall) {
         let second: UInt64 = 1_000_000_000
         var (watch, now) = (RelapseWatch(), second)
-        return (1...7 as ClosedRange<UInt64>).map { slot in
-            watch.note(silence: hasOutages ? 2 * second : 0)
-            _ = watch.noteFetch(slot: slot, executedSlot: installs ? slot - 1 : 0, now: now)
-            let began = now
-            while watch.isResting(now: now) { now += second }
-            defer {
-                for _ in 0..<10 { watch.noteSlowed(now: now) }
-                now += calmSeconds * second
-            }
-            return (now - began) / second
+        let rests = (1...7 as ClosedRange<UInt64>).map { slot in
+            let generation = Generation(epoch: 1, counter: fall == .afterRestart ? UInt32(slot) : 1)
+            let rest = watch.noteFetch(
+                slot: slot, executedSlot: fall == .beforeInstall ? 0 : slot - 1, generation: generation, now: now)
+            #expect(watch.isResting(now: now) == (rest > 0) && !watch.isResting(now: now + rest))
+            now += rest
+            for _ in 0..<10 { watch.noteSlowed(now: now) }
+            watch.note(silence: fall == .afterSilentRestore ? 2 * second : 0, executedSlot: slot - 1)
+            watch.note(silence: fall == .afterOutage ? 2 * second : 0, executedSlot: slot)
+            now += (fall == .afterCalm ? 40 : 1) * second
+            return rest / second
         }
-    }
-
-    @Test func onlyRelapsesInARowGetARest() {
-        #expect(rests() == [0, 0, 2, 4, 8, 16, 16])
         #expect(
-            [rests(installs: false), rests(hasOutages: true), rests(calmSeconds: 40)].joined().allSatisfy { $0 == 0 })
+            rests
+                == ([.atOnce, .afterSilentRestore].contains(fall) ? [0, 0, 2, 4, 8, 16, 16] : [0, 0, 0, 0, 0, 0, 0]))
+        // The member catches up without help, and much later falls behind twice.
+        let generation = Generation(epoch: 1, counter: 1)
+        _ = watch.noteFetch(slot: 8, executedSlot: 7, generation: generation, now: now)
+        _ = watch.noteFetch(slot: 9, executedSlot: 8, generation: generation, now: 1_000 * second)
+        watch.noteSlowed(now: 1_000 * second)
+        let rest = watch.noteFetch(slot: 10, executedSlot: 9, generation: generation, now: 1_001 * second)
+        #expect(rest == 0)
     }
 
     @Test(arguments: [true, false]) func aStallOfADiskIsNotReportedForEver(writesAgain: Bool) {

@@ -176,6 +176,7 @@ struct ValueEncoder {
         var digester = Digester(levels: levelsLeft)
         guard digester.digest(run, ofTable: plan) != cached, !digester.isTooDeep else { return true }
         DigestEpoch.advance()
+        run.row.forgetDigest()
         hasFoundDamage = true
         return false
     }

@@ -65,7 +65,8 @@ struct CatchUpDonor {
             recipient.endAttempt(trials[member.index], now: now)
             trials[member.index].noteFetch(now: now)
             let executedSlot = core.status(of: member).pointee.executedSlot
-            let rest = relapses[member.index].noteFetch(slot: pull.slot, executedSlot: executedSlot, now: now)
+            let rest = relapses[member.index].noteFetch(
+                slot: pull.slot, executedSlot: executedSlot, generation: pull.number.generation, now: now)
             if rest > 0 {
                 tally.note(
                     "catch-up: replica \(member) falls behind again after each snapshot, so writes do not wait for it during the next "
@@ -87,7 +88,11 @@ struct CatchUpDonor {
 
     /// Once a millisecond.
     mutating func noteSilences(_ core: borrowing ReplicaCore, now: UInt64) {
-        for member in awaited { relapses[member.index].note(silence: core.timeouts.silence(of: member, now: now)) }
+        for member in awaited {
+            relapses[member.index].note(
+                silence: core.timeouts.silence(of: member, now: now),
+                executedSlot: core.status(of: member).pointee.executedSlot)
+        }
     }
 
     func noteSent(place: Int, to member: ReplicaID) { recipients[member.index]!.sender!.noteSent(place: place) }

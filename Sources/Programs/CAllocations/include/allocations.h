@@ -5,6 +5,7 @@
 #ifndef TRM_ALLOCATIONS_H
 #define TRM_ALLOCATIONS_H
 
+#include <malloc.h>
 #include <stdint.h>
 
 /// From now on, each call of malloc and its relatives, by the binary or by a library that is loaded by now, adds one to a
@@ -17,5 +18,10 @@ uint64_t trm_allocations(void);
 
 /// Those of the calling thread, as long as no more than 64 threads have allocated.
 uint64_t trm_thread_allocations(void);
+
+#if defined(__GLIBC__) && __GLIBC_MINOR__ >= 33
+/// The bytes that the heap has given out. It is inline, so that only a program that calls it needs glibc 2.33.
+static inline uint64_t trm_heap_bytes(void) { return mallinfo2().uordblks; }
+#endif
 
 #endif
