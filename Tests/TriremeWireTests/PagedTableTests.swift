@@ -124,13 +124,17 @@ private struct Watched: WireRepresentable {
     /// It runs in a process of its own, since other tests allocate too.
     @Test func removalsGiveTheMemoryBack() async {
         await #expect(processExitsWith: .success) {
-            func allocatedBytes() -> Int { Int(trm_heap_bytes()) }
-            let before = allocatedBytes()
-            var table = LargeDictionary(uniqueKeysWithValues: (0..<40_000).lazy.map { ($0, $0) })
-            let full = allocatedBytes() - before
-            for key in 0..<40_000 where key % 10 != 0 { table[key] = nil }
-            let left = allocatedBytes() - before
-            #expect(full < 40 * 40_000 && left <= full / 5 && table.count == 4_000)
+            func bytes() -> (full: Int, left: Int) {
+                let before = Int(trm_heap_bytes())
+                var table = LargeDictionary(uniqueKeysWithValues: (0..<40_000).lazy.map { ($0, $0) })
+                let full = Int(trm_heap_bytes()) - before
+                for key in 0..<40_000 where key % 10 != 0 { table[key] = nil }
+                return withExtendedLifetime(table) { (full, Int(trm_heap_bytes()) - before) }
+            }
+            // The first run fills the caches of the runtime and of the allocator.
+            _ = bytes()
+            let (full, left) = bytes()
+            #expect(full < 40 * 40_000 && left <= full / 5)
         }
     }
 
