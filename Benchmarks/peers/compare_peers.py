@@ -155,7 +155,7 @@ def main() -> int:
     if not comparison.measured:
         raise Failure("nothing was measured")
     print(f"\nTrireme {version} on {len(os.sched_getaffinity(0))} cores; three members; medians of {options.rounds} interleaved runs. "
-          f"But for the ledger, a run takes {options.seconds:g} s, and a command has 64 bytes. A ratio above 1 favours Trireme.")
+          f"A run takes {options.seconds:g} s with commands of 64 bytes; a ledger's run has a fixed size. A ratio above 1 favours Trireme.")
     return 1 if comparison.failed else 0
 
 
