@@ -6,20 +6,21 @@ struct StreamReader {
     private static var headerBytes: Int { 3 }
     private static var batchKind: UInt8 { 2 }
 
-    private struct Link: Hashable {
+    /// A thawed process and its successor may both answer one pull. Only their tags tell the two streams apart.
+    private struct Name: Hashable {
         let donor: ReplicaID
         let member: ReplicaID
+        let stream: UInt64
+        let tag: UInt64
     }
 
     private struct Stream {
-        /// The member's name for the stream, and the donor's.
-        let name: (UInt64, Generation)
         var sentBytes: UInt64 = 0
         /// The start of a record that goes on in the next chunk.
         var rest: [UInt8] = []
     }
 
-    private var streams: [Link: Stream] = [:]
+    private var streams: [Name: Stream] = [:]
 
     /// Calls `found` for each batch that this chunk completes.
     ///
@@ -28,14 +29,14 @@ struct StreamReader {
         _ chunk: BatchDescriptor, _ bytes: UnsafeRawBufferPointer, from donor: ReplicaID, to member: ReplicaID,
         found: (BatchDescriptor, UnsafeRawBufferPointer) -> Void
     ) -> Bool {
-        let (link, name) = (Link(donor: donor, member: member), (chunk.digest, chunk.generation))
-        var stream = streams.removeValue(forKey: link).flatMap { $0.name == name ? $0 : nil } ?? Stream(name: name)
+        let name = Name(donor: donor, member: member, stream: chunk.digest, tag: chunk.generation.rawValue)
+        var stream = streams.removeValue(forKey: name) ?? Stream()
         guard chunk.sequence == stream.sentBytes + 1 else { return false }
         stream.sentBytes += UInt64(bytes.count)
         stream.rest += bytes
         guard let used = stream.rest.withUnsafeBytes({ Self.readRecords($0, found) }) else { return false }
         stream.rest.removeFirst(used)
-        streams[link] = stream
+        streams[name] = stream
         return true
     }
 

@@ -38,6 +38,8 @@ extension World {
         trace.note(queue.now, node.replica.index, "freezes, and another machine joins in its place")
         setAside(node)
         wire.witness.freezes(node.replica)
+        // A frozen learner may thaw and be promoted before its successor is heard. The successor then lacks a voter's data.
+        if isFrail(node) { node.isNewcomer = false }
         replaceDisk(of: node)
         scheduleStart(node, after: random.below(5_000_000))
     }
