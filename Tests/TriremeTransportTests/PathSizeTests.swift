@@ -10,6 +10,8 @@ private struct Paths {
     var carried = [9_000, 9_000]
     var now: UInt64 = 1_000_000
     var bytesSent = 0
+    var roundTrip: UInt64 = 0
+    private var answers: [(at: UInt64, question: PathQuestion, peer: Int)] = []
 
     init(ceiling: Int = 9_000) {
         sizes = PathSizes(ceiling: ceiling)
@@ -22,15 +24,19 @@ private struct Paths {
         var sent = 0
         for _ in 0..<milliseconds {
             now += 1_000_000
+            defer {
+                while answers.first?.at ?? .max <= now, case let answer = answers.removeFirst() {
+                    sizes.received(answer.question, boot: 5, from: ReplicaID(answer.peer), now: now)
+                }
+            }
             guard let round = sizes.begin(now: now) else { continue }
             for peer in 1...2 {
-                for bit in 0..<16 where sizes.questions(to: ReplicaID(peer)) & 1 << UInt16(bit) != 0 {
+                for bit in (0..<16).reversed() where sizes.questions(to: ReplicaID(peer)) & 1 << UInt16(bit) != 0 {
                     let mtu = sizes.size(bit)
                     bytesSent += mtu
                     sent += 1
                     guard mtu <= carried[peer - 1], sent % losingEvery != 0 else { continue }
-                    sizes.received(
-                        PathQuestion(boot: 5, round: round, mtuBytes: mtu), boot: 5, from: ReplicaID(peer), now: now)
+                    answers.append((now + roundTrip, PathQuestion(boot: 5, round: round, mtuBytes: mtu), peer))
                 }
             }
         }
@@ -106,6 +112,32 @@ private struct Paths {
                 #expect(paths.sizes.mtuBytes >= 8_800, "one question in \(every) is lost")
             }
         }
+    }
+
+    @Test func aFullQueueNeitherLowersTheSizeNorGetsQuestionsOfAllSizes() {
+        var paths = Paths(ceiling: 1_500)
+        paths.run(milliseconds: 1_000)
+        let before = paths.bytesSent
+        paths.carried = [0, 0]
+        paths.run(milliseconds: 1_000)
+        #expect(paths.bytesSent - before <= 2 * (PathSizes.fastRounds + 2) * (1_280 + 1_500))
+        // The queue has room for one short question.
+        paths.carried = [1_280, 1_280]
+        let lost = paths.bytesSent
+        while paths.bytesSent == lost { paths.run(milliseconds: 1) }
+        #expect(paths.sizes.mtuBytes == 1_500)
+    }
+
+    @Test(arguments: [70, 160, 300]) func distantPathsAreFoundAndThenAskedRarely(roundTrip: UInt64) {
+        var paths = Paths()
+        (paths.roundTrip, paths.carried) = (roundTrip * 1_000_000, [1_500, 9_000])
+        paths.run(milliseconds: 800)
+        #expect(paths.sizes.mtuBytes == 1_500)
+        paths.sizes.met(ReplicaID(2), boot: 8, now: paths.now)
+        paths.run(milliseconds: 3_000)
+        let before = paths.bytesSent
+        paths.run(milliseconds: 10_000)
+        #expect(paths.bytesSent - before < 20 * 2 * 11_000)
     }
 
     @Test func theInterfaceIsTheCeiling() {
@@ -211,12 +243,13 @@ private struct Paths {
 
     @Test func anOverrunLinkIsNotTakenForANarrowOrDeafOne() {
         var report = PathReport(mtuBytes: 1_500)
-        let told = [MemberSet([2]), MemberSet([2]), MemberSet(), MemberSet()].enumerated().map { second, overrun in
+        let told = [MemberSet([2]), MemberSet([2]), MemberSet(), MemberSet(), MemberSet()].enumerated().map {
+            second, overrun in
             report.take(
-                now: UInt64(second) * 1_000_000_000, unicastMembers: 0b100, mtuBytes: 1_280, narrowest: ReplicaID(2),
+                now: UInt64(second) * 3_000_000_000, unicastMembers: 0b100, mtuBytes: 1_280, narrowest: ReplicaID(2),
                 overrun: overrun)
         }
-        #expect(told == [nil, nil, .unicast(ReplicaID(2)), .mtu(1_280, before: 1_500, narrowest: ReplicaID(2))])
+        #expect(told == [nil, nil, .unicast(ReplicaID(2)), nil, .mtu(1_280, before: 1_500, narrowest: ReplicaID(2))])
     }
 
     @Test func eachChangeIsToldOnceAndALargerSizeOnlyWhenItLasts() {

@@ -18,7 +18,7 @@ public enum PathChange: Equatable, Sendable {
 public struct PathReport: Sendable {
     /// These two only limit how much is logged.
     static let everyNanoseconds: UInt64 = 500_000_000
-    /// A larger MTU is reported after it has lasted this long, since it is found in steps.
+    /// An MTU is reported after it has lasted this long. A larger one is found in steps, and losses may lower it for a moment.
     static let steadyNanoseconds: UInt64 = 3_000_000_000
     private var unicastMembers: UInt16 = 0
     private var mtuBytes: Int
@@ -65,10 +65,7 @@ public struct PathReport: Sendable {
         let mtuBytes = found()
         guard mtuBytes >= self.mtuBytes || !overrun.contains(narrowest()) else { return nil }
         if mtuBytes != latest.mtuBytes { latest = (mtuBytes, now) }
-        guard mtuBytes < self.mtuBytes || mtuBytes > self.mtuBytes && now >= latest.since + Self.steadyNanoseconds
-        else {
-            return nil
-        }
+        guard mtuBytes != self.mtuBytes, now >= latest.since + Self.steadyNanoseconds else { return nil }
         defer { self.mtuBytes = mtuBytes }
         return .mtu(mtuBytes, before: self.mtuBytes, narrowest: narrowest())
     }

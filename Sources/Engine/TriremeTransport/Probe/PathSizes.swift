@@ -50,9 +50,13 @@ public struct PathSizes: Sendable {
         var boot: UInt64 = 0
         /// Per size, the newest round in which it arrived; 0 for none.
         var arrived: InlineArray<9, UInt64> = InlineArray(repeating: 0)
-        var first: UInt64 = 0
-        var newest: UInt64 = 0
+        /// The last ``lossesInRow`` rounds of which any question has arrived. A round that was lost whole says nothing about sizes.
+        var answered: (oldest: UInt64, middle: UInt64, newest: UInt64) = (0, 0, 0)
+        var newest: UInt64 { answered.newest }
+        /// The last slow round that began with no answer missing.
+        var awaited: UInt64 = 0
         var best = 0
+        var seemsNarrower: Bool { arrived[best] < newest }
         /// When a question last reached the member, and when one of its own last arrived, as ``elapsed``.
         var passedAt: (to: UInt64, from: UInt64) = (0, 0)
     }
@@ -107,9 +111,9 @@ public struct PathSizes: Sendable {
         guard now >= deadline else { return nil }
         var silent: UInt16 = 0
         for index in 0..<Limits.members where able & 1 << UInt16(index) != 0 {
-            // Unknown, or its own size did not arrive in the last round.
+            // Any answer of its own size since then will do, because a round trip may last many fast rounds.
             let peer = peers[index]
-            if peer.newest < peer.first + Self.lossesInRow - 1 || peer.arrived[peer.best] < round {
+            if peer.answered.oldest == 0 || peer.arrived[peer.best] < max(peer.awaited, peer.newest) {
                 silent |= 1 << UInt16(index)
             }
         }
@@ -117,19 +121,24 @@ public struct PathSizes: Sendable {
         missing = silent
         round += 1
         let isFast = missing != 0 && fastLeft > 0
-        if isFast { fastLeft -= 1 }
+        if isFast {
+            fastLeft -= 1
+        } else {
+            for member in MemberSet(bits: able & ~silent) { peers[member.index].awaited = round }
+        }
         deadline = now + (isFast ? Self.fastNanoseconds : Self.slowNanoseconds)
         elapsed += deadline - now
         return round
     }
 
-    /// The MTUs to try with a member in this round, as bits for ``size(_:)``: all while its answer is missing; else its own, and a larger
-    /// one if there is one.
+    /// The MTUs to try with a member in this round, as bits for ``size(_:)``: its own, and a larger one if there is one. While its
+    /// answer is missing: its own and the smallest, and all once only a smaller one has arrived. Trying all at each loss would fill a slow link.
     public func questions(to peer: ReplicaID) -> UInt16 {
         guard able & 1 << UInt16(peer.rawValue) != 0 else { return 0 }
         let best = peers[peer.index].best
         if missing & 1 << UInt16(peer.rawValue) != 0 {
-            return fastLeft > 0 ? (1 << UInt16(sizes.count)) - 1 : 1 | 1 << UInt16(best)
+            return fastLeft > 0 && peers[peer.index].seemsNarrower
+                ? (1 << UInt16(sizes.count)) - 1 : 1 | 1 << UInt16(best)
         }
         let larger = sizes.count - 1 - best
         return 1 << UInt16(best) | (larger == 0 ? 0 : 1 << UInt16(best + 1 + Int(round % UInt64(larger))))
@@ -145,13 +154,12 @@ public struct PathSizes: Sendable {
         // It was silent, and is back: perhaps over another path.
         if known.newest > 0, answer.round > known.newest + Self.lossesInRow { hurry(now: now) }
         known.arrived[size] = max(known.arrived[size], answer.round)
-        known.newest = max(known.newest, answer.round)
-        if known.first == 0 { known.first = answer.round }
-        if known.newest - known.first >= Self.lossesInRow - 1 {
-            known.best = (0..<sizes.count).last {
-                known.arrived[$0] > 0 && known.newest - known.arrived[$0] < Self.lossesInRow
-            }!
+        if answer.round > known.newest { known.answered = (known.answered.middle, known.newest, answer.round) }
+        if known.answered.oldest > 0 {
+            known.best = (0..<sizes.count).last { known.arrived[$0] >= known.answered.oldest }!
         }
+        // Over a long round trip, the fast rounds end before their answers come.
+        if known.seemsNarrower, !peers[peer.index].seemsNarrower, fastLeft == 0 { hurry(now: now) }
         peers[peer.index] = known
     }
 

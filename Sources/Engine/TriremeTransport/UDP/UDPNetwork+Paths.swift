@@ -131,11 +131,10 @@ extension UDPNetwork {
         readInterface()
         guard let round = paths.begin(now: now) else { return }
         for peer in 0..<Limits.members where others & 1 << UInt16(peer) != 0 {
-            var sizes = paths.questions(to: ReplicaID(peer))
-            while sizes != 0 {
-                let mtu = paths.size(sizes.trailingZeroBitCount)
-                sizes &= sizes - 1
-                ask(PathQuestion(boot: probes.boot, round: round, mtuBytes: mtu), peer)
+            let sizes = paths.questions(to: ReplicaID(peer))
+            // A full queue drops the last packets of a burst. If those were the largest, the path would seem narrow.
+            for bit in (0..<sizes.bitWidth).reversed() where sizes >> bit & 1 != 0 {
+                ask(PathQuestion(boot: probes.boot, round: round, mtuBytes: paths.size(bit)), peer)
             }
         }
         cutForPaths()
