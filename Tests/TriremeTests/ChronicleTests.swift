@@ -215,9 +215,32 @@ private func wellReport() -> ReplicaReport {
         silent.members[2].silentNanoseconds = 600_000_000
         var said = 0
         for _ in 0..<500 { said += lines(silent).count + lines(wellReport()).count }
-        #expect(said == 5)
+        #expect(said == 10)
         let line = try #require(lines(silent, after: 61).first)
-        #expect(line.text.hasSuffix("(995 lines like this one were left out before it)"))
+        #expect(line.text.hasSuffix("(495 lines like this one were left out before it)"))
+    }
+
+    @Test(arguments: [3, 9]) mutating func theLastLineOnAQuorumIsTrue(losses: Int) {
+        var lost: ReplicaReport = wellReport()
+        lost.readiness = .noQuorum
+        var told: [LogLine] = []
+        for _ in 0..<losses { told += lines(lost) + lines(lost, after: 1) + lines(wellReport()) }
+        #expect(told.last?.text.hasPrefix("quorum: enough") == true)
+        for _ in 0..<60 { told += lines(lost, after: 1) }
+        #expect(told.last?.text.hasPrefix("quorum: lost") == true)
+        #expect(lines(wellReport()).map { $0.text.prefix(14) } == ["quorum: enough"])
+    }
+
+    @Test mutating func aPassingSuspicionDoesNotAnnounceTheSequencerAgain() {
+        _ = lines(wellReport())
+        var report: ReplicaReport = wellReport()
+        report.sequencer = nil
+        #expect(lines(report) + lines(wellReport()) == [])
+        // A warning gets its end, also if a catch-up comes in between.
+        report.readiness = .noSequencer
+        #expect((lines(report) + lines(report, after: 1)).count == 1)
+        report.readiness = .behind
+        #expect((lines(report) + lines(wellReport())).map { $0.text.prefix(10) } == ["sequencer:"])
     }
 }
 

@@ -50,7 +50,7 @@ public enum Alarm: Hashable, Sendable {
                 + "every host. Move the other members' directories aside, and start those once with --join"
         case .fault(let member) where report.members[member].fault == .fullLog:
             return
-                "log: \(Self.name(member, report)) takes no commands, since its log is full; check whether its disk is full or stalls, and whether its snapshots fail"
+                "log: \(Self.name(member, report)) takes no commands, since its log is full; check whether its disk is full or stalls, and whether its snapshots fail; otherwise raise log.segments"
         case .fault(let member) where report.members[member].fault == .narrowPath:
             return
                 "network: the path between \(Self.name(member, report)) and this replica carries short datagrams, but none of 1,280 bytes, so batches may not arrive; check the MTU and the firewall of both"
@@ -75,7 +75,7 @@ public enum Alarm: Hashable, Sendable {
                 "catch-up: writes are slowed, so that the logs last until \(Self.name(member, report)) has caught up; raise log.segments to avoid that next time"
         case .faultyLink(let member):
             return
-                "network: the link to replica \(member) loses packets at any pace; check its cable, its switch port and any policer"
+                "network: the link to replica \(member) loses packets at any pace down to 500 a second, so it is faulty or very slow; check its rate, its cable, its switch port and any policer"
         case .wrongKey(let member):
             return report.members[member].keyTrouble.map { KeyAdvice.sentence($0, of: member, report) } ?? ""
         case .wrongClock(let member):

@@ -12,8 +12,16 @@ public struct Chronicle {
     private static let calmNanoseconds: UInt64 = 5_000_000_000
 
     private enum Kind: Int, CaseIterable {
-        case sequencer, member, disk, quorum, snapshot, catchUp, versions, members, way, election, link, slow, clock,
+        case sequencer, member, disk, quorum, catchUp, versions, members, way, election, link, slow, clock,
             state, keys, secret, overload
+    }
+
+    /// What a line is about, among those of its kind.
+    private enum Subject: Equatable {
+        case replica
+        case member(Int)
+        case execution(of: Int)
+        case alarm(Alarm)
     }
 
     /// A replica that has just started has not heard the others yet, and that is no news.
@@ -24,6 +32,8 @@ public struct Chronicle {
     private var last: ReplicaReport?
     private var sequencer: Int?
     private var isWithoutSequencer = false
+    /// Of the last line on the sequencer; `nil` after a warning that there is none.
+    private var toldRound: UInt64?
     private var silent: [UInt64?] = Array(repeating: nil, count: Limits.members)
     private var still: [UInt64?] = Array(repeating: nil, count: Limits.members)
     private var deaf: [Spell] = Array(repeating: Spell(), count: Limits.members)
@@ -37,7 +47,8 @@ public struct Chronicle {
     private var noQuorum = Spell()
     private var catchingUp = Spell()
     private var progressToldAt: UInt64 = 0
-    private var limits = Kind.allCases.map { LineLimit(burst: $0 == .snapshot ? 1 : 5) }
+    private var snapshotQuietUntil: UInt64 = 0
+    private var limits: [LineLimit<Subject>] = Kind.allCases.map { _ in LineLimit() }
     private var lines: [LogLine] = []
 
     public init(members: Int) {
@@ -63,14 +74,18 @@ public struct Chronicle {
         noteWay(report, now)
         noteSecret(report, now)
         noteAlarms(report, now)
+        for kind in limits.indices { if let line = limits[kind].take(now: now) { lines.append(line) } }
         last = report
     }
 
-    private mutating func say(_ kind: Kind, _ now: UInt64, _ line: LogLine) {
-        guard let leftOut = limits[kind.rawValue].take(now: now) else { return }
-        var line = line
-        if leftOut > 0, kind != .snapshot { line.text += " (\(leftOut) lines like this one were left out before it)" }
-        lines.append(line)
+    private mutating func say(_ kind: Kind, about subject: Subject = .replica, _ now: UInt64, _ line: LogLine) {
+        limits[kind.rawValue].add(line, about: subject, now: now)
+        while let due = limits[kind.rawValue].take(now: now) { lines.append(due) }
+    }
+
+    /// Ends a trouble, with a line if there is one and the log has the trouble's beginning.
+    private mutating func end(_ kind: Kind, about subject: Subject = .replica, _ text: String? = nil) {
+        if !limits[kind.rawValue].withdraw(subject), let text { lines.append(.info(text)) }
     }
 
     // MARK: Who orders
@@ -80,8 +95,10 @@ public struct Chronicle {
             isWithoutSequencer = true
             return
         }
-        guard present != sequencer || isWithoutSequencer else { return }
-        isWithoutSequencer = false
+        // A suspicion that has passed without an election or a warning is no news.
+        let isBack = exchange(&isWithoutSequencer, with: false) && UInt64(report.round) != toldRound
+        guard present != sequencer || isBack else { return }
+        toldRound = UInt64(report.round)
         let name = present == report.me ? "this replica" : "replica \(present)"
         var text = "sequencer: \(name) orders from now on, in round \(report.round)"
         if let former = sequencer, former != present {
@@ -102,10 +119,10 @@ public struct Chronicle {
         _ = noSequencer.note(isWithout, now: now, after: Self.pauseNanoseconds)
         guard noSequencer.isTold else {
             toldObstacle = nil
-            return
+            return end(.election)
         }
         if let told = toldObstacle, told.obstacle == report.obstacle || now < told.at + Self.pauseNanoseconds { return }
-        toldObstacle = (report.obstacle, now)
+        (toldObstacle, toldRound) = ((report.obstacle, now), nil)
         say(.election, now, .warning("election: \(report.reason)"))
     }
 
@@ -116,6 +133,7 @@ public struct Chronicle {
             // Nobody misses a member that has left, or a new one whose machine has not started.
             guard state.nextRole != .vacant, state.isAcceptor || !state.awaitsSuccessor else {
                 (silent[member], still[member], expectedAt[member]) = (nil, nil, nil)
+                for kind in limits.indices { _ = limits[kind].withdraw(.member(member)) }
                 continue
             }
             let begunAt = expectedAt[member] ?? now
@@ -124,9 +142,10 @@ public struct Chronicle {
             guard member != report.me else { continue }
             noteLink(state, to: member, now)
             noteSpeed(state, of: member, now)
+            if !state.isNotExecuting { end(.slow, about: .execution(of: member)) }
             if case .begun = notExecuting[member].note(state.isNotExecuting, now: now, after: 0) {
                 say(
-                    .slow, now,
+                    .slow, about: .execution(of: member), now,
                     .warning(
                         "member: replica \(member) is heard, but executes nothing; its own log says whether its state machine is stuck"
                     ))
@@ -134,11 +153,9 @@ public struct Chronicle {
             if state.isHeard {
                 if let since = silent[member] {
                     silent[member] = nil
-                    say(
-                        .member, now,
-                        .info(
-                            "member: replica \(member) is heard again, after \(durationText(nanoseconds: now - since))")
-                    )
+                    end(
+                        .member, about: .member(member),
+                        "member: replica \(member) is heard again, after \(durationText(nanoseconds: now - since))")
                 }
             } else if silent[member] == nil {
                 let isNew = state.silentNanoseconds == .max
@@ -149,7 +166,7 @@ public struct Chronicle {
                     isNew
                     ? "has not been heard since this one started"
                     : "has fallen silent: its process, its state machine or the network has stopped, and its own log says which"
-                say(.member, now, .warning("member: replica \(member) \(text)"))
+                say(.member, about: .member(member), now, .warning("member: replica \(member) \(text)"))
             }
         }
     }
@@ -158,22 +175,26 @@ public struct Chronicle {
         case .begun:
             let text =
                 "network: replica \(member) is heard here, but does not hear this replica; check the link from here to it"
-            say(.link, now, .warning(text))
-        case .ended where state.isHeard: say(.link, now, .info("network: replica \(member) hears this replica again"))
-        case .ended, .unchanged: break
+            say(.link, about: .member(member), now, .warning(text))
+        case .ended:
+            end(
+                .link, about: .member(member),
+                state.isHeard ? "network: replica \(member) hears this replica again" : nil)
+        case .unchanged: break
         }
     }
     private mutating func noteSpeed(_ state: ReplicaReport.Member, of member: Int, _ now: UInt64) {
         switch slow[member].note(state.isSlow, now: now, after: 4 * Self.pauseNanoseconds) {
         case .begun:
             say(
-                .slow, now,
+                .slow, about: .member(member), now,
                 .warning(
                     "member: replica \(member) is slow; check \(state.isLinkSlow ? "its link" : "its CPUs and its disk, and the network between the two")"
                 ))
-        case .ended where state.silentNanoseconds < Self.pauseNanoseconds / 5:
-            say(.slow, now, .info("member: replica \(member) keeps up again"))
-        case .ended, .unchanged: break
+        case .ended:
+            let isHeard = state.silentNanoseconds < Self.pauseNanoseconds / 5
+            end(.slow, about: .member(member), isHeard ? "member: replica \(member) keeps up again" : nil)
+        case .unchanged: break
         }
     }
     private mutating func noteDisk(
@@ -183,16 +204,12 @@ public struct Chronicle {
         if let since = still[member] {
             guard !state.isDiskStill else { return }
             still[member] = nil
-            let isKnown = member == report.me || state.isHeard
-            if isKnown {
-                say(
-                    .disk, now,
-                    .info("disk: the disk of \(name) writes again, after \(durationText(nanoseconds: now - since))"))
-            }
+            let text = "disk: the disk of \(name) writes again, after \(durationText(nanoseconds: now - since))"
+            end(.disk, about: .member(member), member == report.me || state.isHeard ? text : nil)
         } else if state.isDiskStill {
             still[member] = now - min(now, state.diskNanoseconds)
             say(
-                .disk, now,
+                .disk, about: .member(member), now,
                 .warning(
                     "disk: the disk of \(name) has written nothing for \(durationText(nanoseconds: state.diskNanoseconds))"
                 ))
@@ -244,10 +261,16 @@ public struct Chronicle {
                 alarms[index].isOpen = true
                 // The verdict on this replica is what its operator needs most, and it cannot repeat by itself.
                 let line = LogLine.warning(alarm.sentence(report))
-                if alarm == .stateDiffers(member: report.me) { lines.append(line) } else { say(kind, now, line) }
+                if alarm == .stateDiffers(member: report.me) {
+                    lines.append(line)
+                } else {
+                    say(kind, about: .alarm(alarm), now, line)
+                }
+            } else if !isRaised, alarms[index].isOpen, limits[kind.rawValue].withdraw(.alarm(alarm)) {
+                alarms[index].isOpen = false
             } else if !isRaised, alarms[index].isOpen, let relief = alarm.relief(report) {
                 alarms[index].isOpen = false
-                say(kind, now, .info(relief))
+                lines.append(.info(relief))
             }
         }
     }
@@ -266,9 +289,7 @@ public struct Chronicle {
                     "quorum: lost; of \(acceptors.count) replicas \(found) \(heard.count > 1 ? "are" : "is") heard here, so nothing "
                         + "can be decided"))
         case .ended(let took):
-            say(
-                .quorum, now, .info("quorum: enough replicas are heard again, after \(durationText(nanoseconds: took))")
-            )
+            end(.quorum, "quorum: enough replicas are heard again, after \(durationText(nanoseconds: took))")
         case .unchanged: break
         }
     }
@@ -286,12 +307,12 @@ public struct Chronicle {
             progressToldAt = now
             say(.catchUp, now, .info("catching up: \(Self.progress(report))"))
         case .ended(let took):
-            say(
-                .catchUp, now,
-                .info("catching up: done after \(durationText(nanoseconds: took)), at slot \(report.executedSlot)"))
+            end(.catchUp, "catching up: done after \(durationText(nanoseconds: took)), at slot \(report.executedSlot)")
         case .unchanged:
             guard catchingUp.isTold, now >= progressToldAt + Self.progressNanoseconds else { return }
             progressToldAt = now
+            // This line stands for a first one that still waits.
+            end(.catchUp)
             lines.append(.info("catching up: \(Self.progress(report))"))
         }
     }
@@ -307,9 +328,10 @@ public struct Chronicle {
     // MARK: Snapshots
 
     private mutating func noteSnapshot(_ report: ReplicaReport, _ now: UInt64) {
-        guard let last, report.snapshotSlot > last.snapshotSlot, report.snapshotBytes > 0 else { return }
-        say(
-            .snapshot, now,
+        guard let last, report.snapshotSlot > last.snapshotSlot, report.snapshotBytes > 0, now >= snapshotQuietUntil
+        else { return }
+        snapshotQuietUntil = now + 60_000_000_000
+        lines.append(
             .info(
                 "snapshot: the state at slot \(report.snapshotSlot) is on the disk, \(report.snapshotBytes >> 20) MiB; at most one "
                     + "snapshot a minute is mentioned"))
@@ -358,33 +380,5 @@ private struct Spell {
         guard !isTold, now - begin >= nanoseconds else { return .unchanged }
         isTold = true
         return .begun
-    }
-}
-
-/// Keeps what changes time and again from filling the log: so many lines at once, then one a minute.
-private struct LineLimit {
-    static let refillNanoseconds: UInt64 = 60_000_000_000
-    let burst: Int
-    private var used = 0
-    private var refilledAt: UInt64 = 0
-    private var leftOut = 0
-
-    init(burst: Int) { self.burst = burst }
-
-    /// - Returns: how many lines were left out since the last one; `nil` when this one is left out, too.
-    mutating func take(now: UInt64) -> Int? {
-        let earned = (now - min(now, refilledAt)) / Self.refillNanoseconds
-        if earned > 0 {
-            used -= min(used, Int(clamping: earned))
-            refilledAt = now
-        }
-        guard used < burst else {
-            leftOut += 1
-            return nil
-        }
-        if used == 0 { refilledAt = now }
-        used += 1
-        defer { leftOut = 0 }
-        return leftOut
     }
 }

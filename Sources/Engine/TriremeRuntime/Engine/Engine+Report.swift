@@ -24,6 +24,8 @@ struct Reporting {
     var toldSuspicions: UInt64 = 0
     /// How long the own disk took, for other threads.
     var diskTimes: TimeBuckets?
+    /// The members that the last report has called slow.
+    var slow: MemberSet = MemberSet()
     var overload: OverloadWatch = OverloadWatch()
 }
 
@@ -161,10 +163,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         told.isByUnicast = unicastMembers & 1 << UInt16(member) != 0
         told.roundTripNanoseconds = core.timeouts.roundTrip(to: id)
         told.link = network.packets?.report(of: id) ?? LinkReport()
-        // Behind a slow link, every heartbeat comes late.
+        // Behind a slow link, or one that a catch-up fills, every heartbeat comes late.
         told.isSlow =
             core.timeouts.slowMembers.contains(id) && !slowLinks.behind.contains(settings.core.me)
+            && (!transfer.receiver.isActive || reporting.slow.contains(id))
             && told.silentNanoseconds < Self.pauseNanoseconds
+        if told.isSlow { reporting.slow.insert(id) } else { reporting.slow.remove(id) }
         // Until a member may vote, it only names the incarnations that it has heard of.
         let isUnconfirmed = core.status(of: id).echo(of: settings.core.me) == StatusNumber(settings.generation, 0)
         told.isDeaf =
@@ -213,7 +217,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if snapshots.failures.isFailing, log.device.isDurable, logRunsShort { return .snapshotFails }
         if core.isStranded || (transfer.fetcher.isActive && transfer.fetcher.copyAbove == nil) { return .needsSnapshot }
         if !core.membership.isLatest { return .behind }
-        if !knowsSequencer { return .noSequencer }
+        // A replica that follows a stream sees no new slot decided, so it may suspect a sound sequencer.
+        if !knowsSequencer { return transfer.receiver.replacesRequests ? .behind : .noSequencer }
         if reporting.wasTargetLate || now - min(now, reporting.targetMetAt) > lagNanoseconds { return .behind }
         return expectsReadmission ? .readmitting : .ready
     }
