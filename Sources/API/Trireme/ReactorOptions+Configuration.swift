@@ -116,6 +116,7 @@ extension ReactorOptions {
             multicastAddress: try Self.address(configuration.group.address), port: configuration.group.port)
         if let link = HostLink(network) {
             if let rate = link.bytesPerSecond { engine.catchUpLinkBytesPerSecond = rate }
+            engine.isOnLoopback = link.isLoopback
             if !link.isLoopback || configuration.sendsPacketsOnLoopback {
                 engine.spanHosts(followsPath: configuration.windowBatches == nil)
             }

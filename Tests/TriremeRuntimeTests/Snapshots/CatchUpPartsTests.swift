@@ -192,8 +192,8 @@ import TriremeRuntime
             #expect(watch.isResting(now: now) == (rest > 0) && !watch.isResting(now: now + rest))
             now += rest
             for _ in 0..<10 { watch.noteSlowed(now: now) }
-            watch.note(silence: fall == .afterSilentRestore ? 2 * second : 0, executedSlot: slot - 1)
-            watch.note(silence: fall == .afterOutage ? 2 * second : 0, executedSlot: slot)
+            watch.note(silence: fall == .afterSilentRestore ? 2 * second : 0, executedSlot: slot)
+            watch.note(silence: fall == .afterOutage ? 2 * second : 0, executedSlot: slot + 1)
             now += (fall == .afterCalm ? 40 : 1) * second
             return rest / second
         }

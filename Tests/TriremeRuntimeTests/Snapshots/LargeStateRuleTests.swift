@@ -2,6 +2,7 @@
 import Testing
 import TriremeCore
 import TriremeRuntime
+import TriremeStorage
 
 @Suite struct LargeStateRuleTests {
     private func large(me: Int = 0, of members: Int = 3) throws -> LargeState {
@@ -30,10 +31,13 @@ import TriremeRuntime
     }
 
     @Test func aLogThatIsSmallForTheStateIsToldOnceWithItsSize() throws {
-        var large = try large()
-        let lines = [300, 640, 700].map {
-            large.advice(stateBytes: $0 << 20, loggedBytes: 400 << 20, segmentBytes: 64 << 20, segments: 19)
-        }
+        var settings = try EngineAloneTests().settings()
+        settings.snapshotBytes = 400 << 20
+        var advice = LogSizeAdvice(settings)
+        let log = LogGeometry(segmentBytes: 64 << 20, segments: 19)
+        let lines = [300, 640, 700].map { advice.noteSnapshot(stateBytes: $0 << 20, loggedBytes: 400 << 20, in: log) }
         #expect(lines.map { $0?.contains("set log.segments to 30 or more") } == [nil, true, nil])
+        let later = [700, 1_280].map { advice.noteSlowedWrites(stateBytes: $0 << 20, wantedBytes: 0, in: log) }
+        #expect(later.map { $0?.contains("set log.segments to 60 or more") } == [nil, true])
     }
 }

@@ -36,9 +36,9 @@ import TriremeTransport
             arrive(.snapshotRequest) { SnapshotRequest(above: 0).encode(into: &$0) }
             turns(1_000) { self.snapshots == 0 }
         }
-        private func arrive(_ kind: DatagramKind, _ fill: (inout WireWriter) -> Void) {
+        private func arrive(_ kind: DatagramKind, from member: Int = 1, _ fill: (inout WireWriter) -> Void) {
             let body = base.message(fill)
-            script.arrivals.append { _ in .control(kind, from: ReplicaID(1), body: body) }
+            script.arrivals.append { _ in .control(kind, from: ReplicaID(member), body: body) }
         }
         private func hear() {
             var status = StatusMessage()
@@ -61,11 +61,11 @@ import TriremeTransport
         private func isOver() -> Bool { now >= (readsBegun.last ?? 0) + readNanoseconds }
 
         /// Pulls a block and waits until all of it was sent, or so many milliseconds. Returns whether it was.
-        func pull(_ block: UInt64, count: UInt64 = 1, patience: Int = 1_000) -> Bool {
+        func pull(_ block: UInt64, count: UInt64 = 1, by member: Int = 1, patience: Int = 1_000) -> Bool {
             guard let file = engine.log.currentSnapshot else { return false }
             let bytes = (block..<block + count).reduce(0) { $0 + file.bytes($1) }
             let before = engine.counters.snapshotBytesSent
-            arrive(.snapshotPull) {
+            arrive(.snapshotPull, from: member) {
                 SnapshotPull(name: file.name, block: block, offset: 0, bytes: UInt32(bytes)).encode(into: &$0)
             }
             turns(patience) { self.engine.counters.snapshotBytesSent < before + UInt64(bytes) }
@@ -84,7 +84,7 @@ import TriremeTransport
         let given = (0..<5).map { donor.pull($0) }
         #expect(given == [true, true, true, true, true])
         let begun = donor.readsBegun
-        #expect(begun.count == 5 && donor.failure == nil)
+        #expect((5...6).contains(begun.count) && donor.failure == nil)
         let share = Double(4 * donor.readNanoseconds) / Double(begun[4] - begun[0])
         #expect(isQuorumHeard ? share < 0.52 && share > 0.35 : share > 0.7, "\(share) of the disk's time")
     }
@@ -99,6 +99,15 @@ import TriremeTransport
                 1_000_000 + disk.pause(after: 1_000_000, logEnd: UInt64(Double(now) * logShare), outlived: 0, now: now)
         }
         #expect(abs(200e6 / Double(now) - left) < 0.01)
+    }
+
+    @Test func theNextBlockIsReadAheadUnlessAnotherMemberFetches() throws {
+        let donor = try Donor(bytes: 6 << 20)
+        #expect(donor.pull(0) && donor.readsBegun.count == 2)
+        #expect(donor.pull(1) && donor.readsBegun.count == 3)
+        #expect(donor.pull(4, by: 2) && donor.pull(1))
+        let reads = donor.readsBegun.count
+        #expect(donor.pull(4, by: 2) && donor.pull(1) && donor.readsBegun.count == reads)
     }
 
     @Test func onePullMayReachOverSeveralBlocks() throws {

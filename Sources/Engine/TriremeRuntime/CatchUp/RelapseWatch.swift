@@ -41,9 +41,9 @@ package struct RelapseWatch {
         slowed = (slowed.nanoseconds + CatchUpPacer.periodNanoseconds, now)
     }
 
-    /// A member may also be silent while it restores its snapshot.
+    /// A member may also be silent while it restores its snapshot. It reports that snapshot's slot by then.
     package mutating func note(silence: UInt64, executedSlot: UInt64) {
-        if silence > Self.outageNanoseconds, executedSlot >= fetchedSlot { self = Self() }
+        if silence > Self.outageNanoseconds, executedSlot > fetchedSlot { self = Self() }
     }
 
     package func isResting(now: UInt64) -> Bool { now < restsUntil }

@@ -39,6 +39,8 @@ public struct EngineSettings: Sendable {
     public var catchUpPercent: Int = 10
     /// What is taken for the link's rate while less is sent, in bytes a second: what the interface's driver says, else 1 Gbit/s.
     public var catchUpLinkBytesPerSecond: UInt64 = 125_000_000
+    /// Whether all members share this host, so that no link has to be spared.
+    package var isOnLoopback: Bool = false
     /// The other shards that use this one's link, and its disk; `nil`: there are none.
     public var linkSharers: Sharers?
     public var diskSharers: Sharers?

@@ -16,8 +16,8 @@ struct LinkShare: Sendable {
     private var measuredBytes: UInt64 = 0
 
     /// - Parameter burstBytes: what may go at once after a rest.
-    init(_ settings: EngineSettings, burstBytes: UInt64) {
-        percent = UInt64(settings.catchUpPercent)
+    init(_ settings: EngineSettings, burstBytes: UInt64, leastPercent: Int = 0) {
+        percent = UInt64(max(settings.catchUpPercent, leastPercent))
         leastLinkBytesPerSecond = settings.catchUpLinkBytesPerSecond
         sharers = settings.linkSharers
         budget = ShareBudget(burstBytes: burstBytes)

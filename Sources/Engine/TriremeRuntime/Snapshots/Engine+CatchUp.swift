@@ -38,6 +38,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             transfer.fetcher.isPressed = brake.pressed.contains(settings.core.me)
             return transfer.fetcher.turn(now: now, mayBegin: mayBegin, core: &core, log: &log, network: &network)
         }
+        guard failure == nil else { return }
         do throws(EngineFailure) {
             if let warning = try transfer.fetcher.restore(into: application, log: &log) { note(warning) }
         } catch {

@@ -26,10 +26,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         let boundary = retention.keep(after: slot, cut: cut, from: end, store: batches.store)
         log.release(before: boundary, after: core.appended)
         tally.counters.snapshotsInstalled += 1
-        transfer.fetcher.beginRestore()
+        transfer.fetcher.noteInstalled()
         guard follow(cut.versions) else { return }
         do throws(EngineFailure) {
-            try transfer.fetcher.taking { try application.beginRestore(slot: slot) }
+            try transfer.fetcher.beginRestore(in: application)
         } catch {
             failure = error
         }

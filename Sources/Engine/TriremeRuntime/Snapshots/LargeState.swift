@@ -10,8 +10,6 @@ package struct LargeState {
     private let settings: EngineSettings
     /// Since when a snapshot is due, and the others could do without this replica.
     private var freeSince: UInt64?
-    /// The most segments that the operator was told to give the log.
-    private var segmentsTold: UInt64 = 0
 
     package init(_ settings: EngineSettings) { self.settings = settings }
 
@@ -48,20 +46,4 @@ package struct LargeState {
         return now - since >= UInt64(rank) * max(Self.gapNanoseconds, 2 * roundTrip)
     }
     package mutating func endWait() { freeSince = nil }
-
-    /// A line for the log, where a snapshot has followed the one before after fewer bytes than it has.
-    package mutating func advice(stateBytes: UInt64, loggedBytes: UInt64, segmentBytes: UInt64, segments: Int)
-        -> String?
-    {
-        guard stateBytes >= Self.turnBytes, loggedBytes >= settings.snapshotBytes / 2,
-            stateBytes > settings.snapshotBytes
-        else { return nil }
-        let needed = (3 * stateBytes + segmentBytes - 1) / segmentBytes
-        // The state grows; a little more is not worth a line.
-        guard needed > max(UInt64(segments), segmentsTold + segmentsTold / 2) else { return nil }
-        segmentsTold = needed
-        return
-            "log: a snapshot of \(stateBytes >> 20) MiB follows every \(settings.snapshotBytes >> 20) MiB of commands, since the log is small "
-            + "for this state; set log.segments to \(needed) or more at each replica (now \(segments))"
-    }
 }

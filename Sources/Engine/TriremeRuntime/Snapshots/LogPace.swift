@@ -11,11 +11,10 @@ struct LogPace {
     var writes = WritePace()
     private let me: Int
     private var packsUntil: UInt64 = 0
-    /// The most segments that the operator was told to give the log.
-    private var segmentsTold: UInt64 = 0
+    var advice: LogSizeAdvice
 
     init(_ settings: EngineSettings) {
-        me = settings.core.me.index
+        (me, advice) = (settings.core.me.index, LogSizeAdvice(settings))
     }
 
     /// Where the log is small, batches are filled before they are sealed: a record takes whole pages, however little it holds, so the log
@@ -42,15 +41,10 @@ struct LogPace {
             end: log.endOffset, members: core.membership.all.count)
         if core.reports.limitsRelease { release(store: store, core: &core) }
         guard writes.isBinding(now: now) else { return }
-        let segment = UInt64(log.geometry.segmentBytes)
-        let segments = max(
-            UInt64(log.geometry.segments) + 1, (writes.bytesWanted(blocks: blocks) + segment - 1) / segment + 1)
-        // The state grows, and so does what it wants; a little more is not worth a line.
-        guard segments > segmentsTold + segmentsTold / 2 else { return }
-        segmentsTold = segments
-        tally.note(
-            "log: clients wait a little for each command, since the log is small for a state of \(blocks * UInt64(log.snapshotBlockBytes) >> 20) MiB "
-                + "under this load; set log.segments to \(segments) at each replica (now \(log.geometry.segments))")
+        let line = advice.noteSlowedWrites(
+            stateBytes: blocks * UInt64(log.snapshotBlockBytes), wantedBytes: writes.bytesWanted(blocks: blocks),
+            in: log.geometry)
+        if let line { tally.note(line) }
     }
 
     /// Tells the others of their executed batches as fast as the log may grow, each in turn.

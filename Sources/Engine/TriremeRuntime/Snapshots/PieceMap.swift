@@ -17,8 +17,6 @@ public struct PieceMap: ~Copyable {
 
     public mutating func clear() { words.update(repeating: 0, count: count) }
 
-    private func has(_ cell: Int) -> Bool { words[cell >> 6] & 1 << UInt64(cell & 63) != 0 }
-
     /// Notes a piece of a block of `total` bytes. Returns false for one that no donor cuts so, or that brings nothing new.
     public mutating func mark(_ piece: Range<Int>, of total: Int) -> Bool {
         guard piece.lowerBound % Self.cellBytes == 0,
@@ -31,14 +29,16 @@ public struct PieceMap: ~Copyable {
         return true
     }
     /// The first byte of `range` that is not here.
-    public func firstMissing(in range: Range<Int>) -> Int? { first(in: range) { !has($0) } }
+    public func firstMissing(in range: Range<Int>) -> Int? { first(in: range, flipping: .max) }
     /// The first byte of `range` that is here.
-    public func firstHeld(in range: Range<Int>) -> Int? { first(in: range) { has($0) } }
+    public func firstHeld(in range: Range<Int>) -> Int? { first(in: range, flipping: 0) }
 
-    private func first(in range: Range<Int>, where isMeant: (Int) -> Bool) -> Int? {
-        guard !range.isEmpty else { return nil }
-        for cell in range.lowerBound / Self.cellBytes...(range.upperBound - 1) / Self.cellBytes where isMeant(cell) {
-            return max(range.lowerBound, cell * Self.cellBytes)
+    private func first(in range: Range<Int>, flipping mask: UInt64) -> Int? {
+        var cell = range.lowerBound / Self.cellBytes
+        while case let byte = max(range.lowerBound, cell * Self.cellBytes), byte < range.upperBound {
+            let bits = (words[cell >> 6] ^ mask) >> UInt64(cell & 63)
+            guard bits & 1 == 0 else { return byte }
+            cell += min(bits.trailingZeroBitCount, 64 - cell & 63)
         }
         return nil
     }

@@ -9,10 +9,10 @@ struct SnapshotFetcher: ~Copyable {
     private(set) var phase = FetchPhase.idle
     /// The snapshot that is fetched, as the donor describes it.
     private(set) var file: SnapshotFile
-    /// The log is reading a block into ``memory``, or back into its own.
+    /// The log is reading back a block that an earlier attempt has left.
     private(set) var isReading = false
 
-    let settings: EngineSettings
+    private let settings: EngineSettings
     /// The only members whose snapshots will do; `nil`: anybody's.
     var donors: MemberSet?
     /// No snapshot of an earlier slot will do.
@@ -29,7 +29,7 @@ struct SnapshotFetcher: ~Copyable {
     /// Whether the donor's log runs out, so that the disk makes no pauses.
     var isPressed: Bool = false
     /// The bytes of snapshots that this replica has fetched or found in its file, and those that it has restored.
-    var doneBytes: UInt64 = 0
+    private(set) var doneBytes: UInt64 = 0
     private var doneAtBegin: UInt64 = 0
     /// Which bytes of the present block are here, and which were asked for last.
     private var pieces: PieceMap
@@ -55,26 +55,17 @@ struct SnapshotFetcher: ~Copyable {
     /// A later snapshot lacks commands that were executed here. It is of another history, and must not replace this one.
     private(set) var foreignSlot: UInt64?
 
-    // SnapshotFetcher+Restore.swift
-    /// How much the state machine has taken: whole blocks, and bytes of the next one. That lies in ``memory`` if it `isLoaded`.
-    var restored: UInt64 = 0
-    var restoredBytes = 0
-    var isLoaded = false
-    /// The state machine has all of it, and another thread computes its digest.
-    var isChecking = false
-    let memory: UnsafeMutableRawPointer
+    private var restorer: SnapshotRestorer
 
     init(settings: EngineSettings, blockBytes: Int) {
         self.settings = settings
-        memory = .allocate(byteCount: blockBytes, alignment: Limits.pageBytes)
+        restorer = SnapshotRestorer(settings, blockBytes: blockBytes)
         pieces = PieceMap(blockBytes: blockBytes)
         disk = DiskShare(settings, blockBytes: blockBytes)
         file = SnapshotFile(
             description: SnapshotDescription(file: 0, slot: 0, cut: Cut(), lengthBytes: 0, checksum: 0),
             name: SnapshotName(origin: ReplicaID(0), generation: .zero, slot: 0), blockBytes: blockBytes)
     }
-    /// Memory that the disk may still write into is never freed.
-    deinit { if !isReading { memory.deallocate() } }
 
     /// Whether it writes a file, or is about to.
     var isActive: Bool { phase != .idle && phase != .asking }
@@ -141,7 +132,7 @@ struct SnapshotFetcher: ~Copyable {
         case .resuming: isReading ? .max : max(now, dueAt)
         case .pulling: log.snapshotBlock == nil ? .max : asked.isEmpty ? resumeAt : dueAt
         case .naming: .max
-        case .restoring: isReading ? .max : isChecking ? now + Rounds.everyNanoseconds : now
+        case .restoring: restorer.nextDue(now: now)
         }
     }
 
@@ -281,6 +272,8 @@ struct SnapshotFetcher: ~Copyable {
         _ now: UInt64, _ core: inout ReplicaCore, _ log: inout Log<Device>, _ notices: inout Notices
     ) {
         replaced += 1
+        // Each new offer begins the count of attempts again. So a donor whose pieces never arrive would be asked for ever.
+        if !pace.hasGiven, attempts > 0 { search.shun(donor) }
         if replaced == Self.replacedUntilNotice {
             notices.add(
                 "catch-up: \(replaced) snapshots were replaced by newer ones, the last at member \(donor), before they were here; "
@@ -303,11 +296,6 @@ struct SnapshotFetcher: ~Copyable {
         guard block < file.blocks else { return finish(now, &core, &log) }
         guard let memory = log.snapshotBlock?.baseAddress else { return }
         readAt = now
-        read(block, into: memory, &log)
-    }
-    mutating func read<Device: StorageDevice & ~Copyable>(
-        _ block: UInt64, into memory: UnsafeMutableRawPointer, _ log: inout Log<Device>
-    ) {
         isReading = true
         log.readSnapshotBlock(block, of: file, into: memory, for: .fetcher)
     }
@@ -320,7 +308,7 @@ struct SnapshotFetcher: ~Copyable {
         isReading = false
         switch phase {
         case .resuming: took(ok: ok, now, &log)
-        case .restoring: try loaded(ok: ok, log)
+        case .restoring: try restorer.readEnded(file, ok: ok, log: log)
         case .idle, .asking, .pulling, .naming: break
         }
     }
@@ -458,23 +446,34 @@ struct SnapshotFetcher: ~Copyable {
     // MARK: For others
 
     /// The superblock names the snapshot, and the core has taken it.
-    mutating func beginRestore() {
-        restored = 0
-        restoredBytes = 0
-        isLoaded = false
-        isReading = false
-        since = nil
-        (phase, doneAtBegin) = (.restoring, doneBytes)
+    mutating func noteInstalled() { (phase, doneAtBegin, since) = (.restoring, doneBytes, nil) }
+    mutating func beginRestore(in application: any Application) throws(EngineFailure) {
+        try restorer.begin(file, in: application)
     }
-    mutating func endRestore() { (phase, isChecking) = (.idle, false) }
+    /// Each turn in which ``phase`` is `restoring`. Returns a warning for the log, if there is one.
+    mutating func restore<Device: StorageDevice & ~Copyable>(
+        into application: any Application, log: inout Log<Device>
+    ) throws(EngineFailure) -> String? {
+        switch try restorer.turn(file, into: application, log: &log) {
+        case .fed(let bytes):
+            doneBytes += UInt64(bytes)
+            return nil
+        case .finished(let warning):
+            endRestore()
+            return warning
+        }
+    }
+    mutating func endRestore() { phase = .idle }
     /// The replica ends, and so has a read.
-    mutating func forgetRead() { isReading = false }
+    mutating func forgetRead() { restorer.forgetRead() }
 
     /// Bytes of the snapshot that are here, and its length; 0 of 0 while none is fetched.
     func progress<Device: StorageDevice & ~Copyable>(_ log: borrowing Log<Device>) -> (UInt64, UInt64) {
         guard isActive else { return (0, 0) }
         let total = file.description.lengthBytes
         guard phase == .pulling || phase == .resuming else { return (total, total) }
-        return (min(total, log.snapshotBlocks.taken * UInt64(file.blockBytes)), total)
+        // A block takes many seconds on a slow link.
+        let ofNextBlock = UInt64(pieces.firstMissing(in: 0..<file.blockBytes) ?? 0)
+        return (min(total, log.snapshotBlocks.taken * UInt64(file.blockBytes) + ofNextBlock), total)
     }
 }

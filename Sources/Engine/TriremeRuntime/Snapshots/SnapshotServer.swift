@@ -57,13 +57,17 @@ struct SnapshotServer: ~Copyable {
     /// When a snapshot was last taken because a member asked.
     private var takenAt: UInt64 = 0
     private var requestedAt: UInt64 = 0
+    /// The member that has pulled last, and until when another one counts as fetching too.
+    private var lastPuller: ReplicaID?
+    private var sharedUntil: UInt64 = 0
     private let memory: UnsafeMutableRawPointer
     private let blockBytes: Int
 
     init(settings: EngineSettings, blockBytes: Int) {
         self.settings = settings
         self.blockBytes = blockBytes
-        share = LinkShare(settings, burstBytes: 256 << 10)
+        // Loopback has no receipts to show what is free. Its pace only has to keep the receiver's socket from overflowing.
+        share = LinkShare(settings, burstBytes: 256 << 10, leastPercent: settings.isOnLoopback ? 50 : 0)
         disk = DiskShare(settings, blockBytes: blockBytes)
         blocks = Array(repeating: Block(), count: settings.holdsSentBatches ? 6 : 2)
         memory = .allocate(byteCount: blocks.count * blockBytes, alignment: Limits.pageBytes)
@@ -79,8 +83,8 @@ struct SnapshotServer: ~Copyable {
         blocks.indices.first { blocks[$0].name == name && blocks[$0].number == number }
     }
     /// A place for another block: nobody reads from it, and it was used longest ago.
-    private func victim() -> Int? {
-        blocks.indices.filter { !blocks[$0].isReading && blocks[$0].sends == 0 }.min {
+    private func victim(sparing inUse: Int?) -> Int? {
+        blocks.indices.filter { $0 != inUse && !blocks[$0].isReading && blocks[$0].sends == 0 }.min {
             blocks[$0].usedAt < blocks[$1].usedAt
         }
     }
@@ -135,6 +139,7 @@ struct SnapshotServer: ~Copyable {
         jobs[member.index] = Job(
             isActive: true, name: pull.name, block: pull.block, offset: Int(pull.offset),
             end: Int(pull.offset) + Int(pull.bytes))
+        if exchange(&lastPuller, with: member) ?? member != member { sharedUntil = servedAt + Self.keepNanoseconds }
         if served != pull.name {
             served = pull.name
             servedSince = now
@@ -173,25 +178,29 @@ struct SnapshotServer: ~Copyable {
                 continue
             }
             guard let i = place(job.name, job.block) else {
-                load(job, of: file, now, &log)
+                load(job.block, of: file, now, &log)
                 continue
             }
             guard !blocks[i].isReading else { continue }
+            // The disk reads the next block while this one travels. Several members would take each other's places.
+            if now >= sharedUntil, job.block + 1 < file.blocks, place(job.name, job.block + 1) == nil {
+                load(job.block + 1, of: file, sparing: i, now, &log)
+            }
             send(member.index, from: i, of: file, now, &network, &counters)
         }
     }
     private mutating func load<Device: StorageDevice & ~Copyable>(
-        _ job: Job, of file: SnapshotFile, _ now: UInt64, _ log: inout Log<Device>
+        _ block: UInt64, of file: SnapshotFile, sparing inUse: Int? = nil, _ now: UInt64, _ log: inout Log<Device>
     ) {
-        guard !isReading, let i = victim() else { return }
+        guard !isReading, let i = victim(sparing: inUse) else { return }
         guard now >= resumeAt else {
             dueAt = min(dueAt, resumeAt)
             return
         }
         readAt = now
-        blocksLeft = file.blocks - min(file.blocks, job.block)
-        blocks[i] = Block(name: job.name, number: job.block, isReading: true, usedAt: now)
-        log.readSnapshotBlock(job.block, of: file, into: base(i), for: .server(place: i))
+        blocksLeft = file.blocks - min(file.blocks, block)
+        blocks[i] = Block(name: file.name, number: block, isReading: true, usedAt: now)
+        log.readSnapshotBlock(block, of: file, into: base(i), for: .server(place: i))
     }
     private mutating func send<Wire: Network & ~Copyable>(
         _ member: Int, from i: Int, of file: SnapshotFile, _ now: UInt64, _ network: inout Wire,

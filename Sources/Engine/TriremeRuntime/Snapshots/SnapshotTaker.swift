@@ -300,9 +300,9 @@ package struct SnapshotTaker {
                 application.endSnapshot()
                 isTaking = false
                 if let line = failures.succeed(slot: inFlight?.slot ?? 0) { tally.note(line) }
-                let advice = large.advice(
+                let advice = pace.advice.noteSnapshot(
                     stateBytes: schedule.takenBytes, loggedBytes: takenAt - min(takenAt, takenBefore),
-                    segmentBytes: UInt64(log.geometry.segmentBytes), segments: log.geometry.segments)
+                    in: log.geometry)
                 if let advice, log.device.isDurable { tally.note(advice) }
                 estimate.took(
                     length: takenStateBytes, former: stateBytes(log),

@@ -31,12 +31,14 @@ package struct CatchUpBench {
         package var isReached: Bool
         /// What the shares of link and disk allow.
         package var allowedSeconds: Double
+        /// Until the snapshot was on the replica's disk. The rest of the catch-up restores it, and replays the log after it.
+        package var transferSeconds: Double
         /// Of the state's size.
         package var sentRatio: Double { Double(snapshotBytesSent) / Double(options.stateMebibytes << 20) }
         /// Whether the cluster and the one that returned did as well as they should.
         package var isGood: Bool {
             isReached && ratio >= CatchUpBench.leastRatio && sentRatio <= CatchUpBench.mostSentRatio
-                && phases[2].seconds <= 2 * allowedSeconds
+                && transferSeconds <= 2 * allowedSeconds
         }
         /// Throughput while it catches up over that before.
         package var ratio: Double { phases[2].commandsPerSecond / max(1, phases[0].commandsPerSecond) }
@@ -85,6 +87,7 @@ package struct CatchUpBench {
         let late = try cluster.counters(last)
         var told = trm_monotonic_nanoseconds()
         var isReached = true
+        var transfer = told..<told
         do {
             phases.append(
                 try measure("it catches up", cluster, patienceSeconds) {
@@ -93,6 +96,9 @@ package struct CatchUpBench {
                         say(
                             "  \(late["snapshotPiecesReceived"] ?? 0) pieces, \(late["snapshotsInstalled"] ?? 0) installed, executed "
                                 + "\(late["executedSlot"] ?? 0) of \(donors[0]["executedSlot"] ?? 0)")
+                    }
+                    if late["snapshotsInstalled"] ?? 0 == 0 {
+                        transfer = transfer.lowerBound..<trm_monotonic_nanoseconds()
                     }
                     let lag = Int64(donors[0]["executedSlot"] ?? 0) - Int64(late["executedSlot"] ?? 0)
                     return late["snapshotsInstalled"] ?? 0 > 0 && late["isStranded"] == 0 && lag < 256
@@ -107,7 +113,8 @@ package struct CatchUpBench {
         cluster.end()
         return Result(
             options: options, phases: phases, snapshotsInstalled: installed, snapshotBytesSent: sent,
-            isReached: isReached, allowedSeconds: try cluster.allowedSeconds())
+            isReached: isReached, allowedSeconds: try cluster.allowedSeconds(),
+            transferSeconds: Double(transfer.count) / 1e9)
     }
 
     private func measure(
@@ -158,7 +165,7 @@ extension CatchUpBench.Result {
                     ])
                 }), "ratio": .number(isReached ? ratio : 0), "snapshotsInstalled": .unsigned(snapshotsInstalled),
             "snapshotBytesSent": .unsigned(snapshotBytesSent), "isReached": .bool(isReached),
-            "allowedSeconds": .number(allowedSeconds),
+            "allowedSeconds": .number(allowedSeconds), "transferSeconds": .number(transferSeconds),
         ])
     }
     package var lines: [String] {
@@ -178,7 +185,7 @@ extension CatchUpBench.Result {
                 "throughput while it catches up over that before: \(Format.fixed(ratio, 2)) (at least "
                     + "\(CatchUpBench.leastRatio) is needed); \(snapshotsInstalled) snapshot(s) "
                     + "installed, \(snapshotBytesSent >> 20) MiB sent, \(Format.fixed(phases[2].seconds, 1)) s",
-                "the shares of link and disk (\(options.catchUpPercent) %) allow \(Format.fixed(allowedSeconds, 1)) s for \(options.stateMebibytes) MiB; "
+                "the transfer took \(Format.fixed(transferSeconds, 1)) s; the shares of link and disk (\(options.catchUpPercent) %) allow \(Format.fixed(allowedSeconds, 1)) s for \(options.stateMebibytes) MiB; "
                     + "at most twice that, and \(CatchUpBench.mostSentRatio) times the state's size sent, is good",
             ]
     }

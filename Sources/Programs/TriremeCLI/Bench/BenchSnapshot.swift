@@ -116,7 +116,7 @@ struct BenchCatchUp: ParsableCommand {
         discussion: """
             Three durable replicas (in this process) with a state of the size asked for, two of them with clients. The third is \
             stopped until the others have no logs any more that it could catch up from, and started again. The exit code is 1 \
-            where it does not come back, or takes more than twice the time that its shares of link and disk allow, where more than 1.2 \
+            where it does not come back, where the transfer takes more than twice the time that its shares of link and disk allow, where more than 1.2 \
             times the state is sent, or where the cluster meanwhile does less than 0.8 of what it did before. That says most with \
             --rate max.
             """)
