@@ -5,7 +5,7 @@
 /// Return ``next`` from ``StateMachine/nextTimer``, and call ``takeDue(at:)`` in ``StateMachine/fire(at:)``. They are part of the state:
 /// write them into snapshots, and add their ``digest``.
 ///
-/// Setting, cancelling and taking a timer cost O(log n), amortized, and O(1) while their times rise. ``next`` and ``digest`` cost O(1).
+/// Setting, cancelling and taking a timer cost O(log n), amortized. They are fastest while numbers and times rise. ``next`` and ``digest`` cost O(1).
 public struct Timers: Sendable {
     struct Entry: Comparable {
         var time: UInt64
@@ -19,6 +19,8 @@ public struct Timers: Sendable {
             return word ^ word >> 29
         }
     }
+    /// A timer is either here, or in `table` and `order`.
+    private var rising: RisingTimers = RisingTimers()
     private var table: TimerTable = TimerTable()
     private var order: TimerOrder = TimerOrder()
     /// The same for the same timers, whatever led to them.
@@ -28,19 +30,24 @@ public struct Timers: Sendable {
     public init() {}
 
     /// How many timers are set.
-    public var count: Int { table.count }
+    public var count: Int { rising.count + table.count }
     /// Whether no timer is set.
     public var isEmpty: Bool { count == 0 }
     /// When the earliest timer is due.
-    public var next: UInt64? { order.first?.time }
+    public var next: UInt64? { first?.time }
     /// When this timer is due; `nil` if it is not set.
-    public subscript(id: UInt64) -> UInt64? { table[id] }
+    public subscript(id: UInt64) -> UInt64? { rising[id] ?? table[id] }
     /// When each timer is due, by its number. It costs O(n).
-    package var times: [UInt64: UInt64] { Dictionary(uniqueKeysWithValues: table.entries.map { ($0.id, $0.time) }) }
+    package var times: [UInt64: UInt64] { Dictionary(uniqueKeysWithValues: entries.map { ($0.id, $0.time) }) }
 
     /// Sets a timer, or moves it if it is set.
     public mutating func set(_ id: UInt64, at time: UInt64) {
         let entry = Entry(time: time, id: id)
+        if rising.admits(entry), table[id] == nil {
+            digest &+= entry.hash
+            return rising.append(entry)
+        }
+        cancelRising(id)
         let former: UInt64? = table.update(entry)
         guard former != time else { return }
         digest &+= entry.hash
@@ -49,13 +56,14 @@ public struct Timers: Sendable {
     }
     /// Returns whether the timer was set.
     @discardableResult public mutating func cancel(_ id: UInt64) -> Bool {
+        if cancelRising(id) { return true }
         guard let time = table.remove(id) else { return false }
         forget(Entry(time: time, id: id))
         return true
     }
     /// Removes the earliest timer if it is due at `timestamp`, and returns its number.
     public mutating func takeDue(at timestamp: UInt64) -> UInt64? {
-        guard let first = order.first, first.time <= timestamp else { return nil }
+        guard let first, first.time <= timestamp else { return nil }
         cancel(first.id)
         return first.id
     }
@@ -63,7 +71,7 @@ public struct Timers: Sendable {
     /// Writes the timers, in the order in which they fire.
     public func write(to writer: inout SnapshotWriter) throws(SnapshotError) {
         try writer.write(UInt64(count))
-        for entry in table.entries.sorted() {
+        for entry in entries.sorted() {
             try writer.write(entry.id)
             try writer.write(entry.time)
         }
@@ -71,6 +79,15 @@ public struct Timers: Sendable {
     /// Reads what ``write(to:)`` wrote.
     public init(from reader: inout SnapshotReader) throws(SnapshotError) {
         for _ in 0..<(try reader.read(UInt64.self)) { set(try reader.read(), at: try reader.read()) }
+    }
+
+    private var entries: [Entry] { rising.entries + table.entries }
+    private var first: Entry? { order.first.map { min($0, rising.first ?? $0) } ?? rising.first }
+
+    @discardableResult private mutating func cancelRising(_ id: UInt64) -> Bool {
+        guard let time = rising.remove(id) else { return false }
+        digest &-= Entry(time: time, id: id).hash
+        return true
     }
 
     private mutating func forget(_ entry: Entry) {

@@ -2,7 +2,7 @@
 import Testing
 import TriremeStateMachine
 
-@Test(arguments: [4, 100, 600] as [UInt64], [false, true])
+@Test(arguments: [4, 100, 600, 601] as [UInt64], [false, true])
 func timersAgreeWithADictionary(ids: UInt64, timesMostlyRise: Bool) throws {
     var (timers, model): (Timers, [UInt64: UInt64]) = (Timers(), [:])
     var state: UInt64 = ids
@@ -12,12 +12,15 @@ func timersAgreeWithADictionary(ids: UInt64, timesMostlyRise: Bool) throws {
     }
     for step in 0..<8_000 {
         // Both include 0 and `UInt64.max`.
-        let (id, time): (UInt64, UInt64) = (
+        var (id, time): (UInt64, UInt64) = (
             draw(ids) &- 2, timesMostlyRise && draw(16) > 0 ? UInt64(step) : draw(20) &- 2
         )
+        let sets: Bool = step % 4_000 < 1_800 && draw(3) > 0
+        // With an odd count, most new timers have rising numbers.
+        if ids % 2 == 1 { (id, time) = (UInt64(step + 9) - (sets && draw(8) > 0 ? 0 : draw(9)), time % 8_000) }
         let first: (key: UInt64, value: UInt64)? = model.min { ($0.value, $0.key) < ($1.value, $1.key) }
         try #require(timers.next == first?.value && timers.count == model.count && timers[id] == model[id])
-        if step % 4_000 < 1_800, draw(3) > 0 {
+        if sets {
             timers.set(id, at: time)
             model[id] = time
         } else if draw(8) > 0 {
