@@ -97,7 +97,8 @@ let remote = layer(
         "TriremeClientProtocol", "CTriremeSockets", "TriremeConfiguration", "TriremeRequests", "TriremeTyped",
         "TriremeWire", tls),
     module(
-        "TriremeClient", "CTriremeSockets", "TriremeClientProtocol", "TriremeConfiguration", "TriremeRegisters",
+        "TriremeClient", "CTriremeMemory", "CTriremeSockets", "TriremeClientProtocol", "TriremeConfiguration",
+        "TriremeRegisters",
         "TriremeRequests", "TriremeStateMachine", "TriremeTyped", "TriremeWire", tls),
     module(
         "TriremeServer", "CTrireme", "CTriremeSockets", "Trireme", "TriremeClientProtocol", "TriremeExecution",

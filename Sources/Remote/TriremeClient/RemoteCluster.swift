@@ -12,7 +12,7 @@
 /// It has one thread and one connection until ``close(timeout:)``, or until nobody refers to it or to one of its feeds.
 /// Beyond 64 subscriptions, it has one more of each for every 64.
 public final class RemoteCluster: Sendable {
-    let thread: ClientThread
+    @usableFromInline let thread: ClientThread
     let feedThreads: FeedThreads
 
     /// Returns once a replica has let the client in.
@@ -52,7 +52,7 @@ public final class RemoteCluster: Sendable {
     public func submitWithPosition(
         _ command: [UInt8], deadline: Deadline? = nil, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
-        try await reply(to: Call(command, deadline: deadline, strength: nil, timeout: timeout))
+        try await reply(to: Call(command: command, deadline: deadline, timeout: timeout))
     }
 
     /// Reads the state at one replica. A read that throws had no effect.
@@ -69,7 +69,9 @@ public final class RemoteCluster: Sendable {
     }
 
     func reply(to call: Call) async throws(TriremeError) -> Call.Reply {
-        try await call.reply { thread.post(.call(call)) }
+        // Its end would close the thread.
+        defer { extendLifetime(self) }
+        return try await call.reply(from: thread)
     }
 
     /// The events after a position, and then each new one. For `nil` it begins with the cluster's very first event.

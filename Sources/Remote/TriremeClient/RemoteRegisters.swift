@@ -54,7 +54,7 @@ public final class RemoteRegisters: Sendable {
         let bytes = Self.calls.encode(RegisterCall(name, action, timeout: timeout * 0.9))
         let strength: ReadStrength? = if case .read = action { .linearizable } else { nil }
         let call = Call(bytes, deadline: nil, strength: strength, isOfRegister: true, timeout: timeout)
-        let reply = try await call.reply { thread.post(.call(call)) }.reply
+        let reply = try await call.reply(from: thread).reply
         switch try? Self.replies.decode(reply) {
         case .done(let outcome): return outcome
         case .failed(let code, let message): throw TriremeError(TriremeError.Code(code), message)

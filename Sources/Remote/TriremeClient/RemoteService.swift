@@ -24,13 +24,15 @@ public struct RemoteService<Service: ReplicatedService>: ServiceEndpoint {
     @inlinable @discardableResult public func submit(
         _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
     ) async throws(TriremeError) -> Service.Reply {
-        let bytes = coder.wires.command.encode(command)
-        let reply: [UInt8]
-        do { reply = try await raw.submitWithPosition(bytes, deadline: deadline, timeout: timeout).reply } catch {
-            throw coder.explain(error, of: bytes)
+        let call = Call(command: coder.wires.command.encode(command), deadline: deadline, timeout: timeout)
+        await call.run(on: raw.thread)
+        extendLifetime(raw)
+        var quick: Service.Reply?
+        do { try call.withReply { quick = coder.wires.reply.value(from: $0) } } catch {
+            throw coder.explain(error, of: call.bytes)
         }
-        if let quick = reply.withUnsafeBytes({ coder.wires.reply.value(from: $0) }) { return quick }
-        return try coder.reply(reply, to: bytes)
+        if let quick { return quick }
+        return try coder.reply(call.reply().reply, to: call.bytes)
     }
 
     /// Submits a command, again if need be, and waits for its reply. It is executed once at most, and not after the deadline.

@@ -3,15 +3,15 @@ import Synchronization
 import TriremeClientProtocol
 
 /// Tasks post jobs. All else belongs to the thread.
-final class ClientThread: @unchecked Sendable {
+@usableFromInline final class ClientThread: @unchecked Sendable {
     enum Job {
         case call(Call)
         case group(CommandGroup)
-        case subscribe(FeedKind, FeedStart, FeedBuffer)
+        indirect case subscribe(FeedKind, FeedStart, FeedBuffer)
         case unsubscribe(FeedBuffer)
         /// The buffer wants another time.
         case ask(FeedBuffer)
-        case close(Duration, CheckedContinuation<Void, Never>?)
+        indirect case close(Duration, CheckedContinuation<Void, Never>?)
     }
     struct Facts {
         var cluster: ClusterID?
@@ -28,16 +28,16 @@ final class ClientThread: @unchecked Sendable {
     private let client: RemoteClient
     /// Of a typed client. Any thread may use it.
     let commandCheck: CommandCheck?
-    private var nextTag: UInt64 = 0
+    @exclusivity(unchecked) private var nextTag: UInt64 = 0
     /// By `RequestQueue.index`, and then one for all other calls.
     private let queues: [CallQueue]
     private var commands: CallQueue { queues[RequestQueue.commands.index] }
     private var turn: Int = 0
     private let groups: GroupQueue = GroupQueue()
-    private var calls: [UInt64: Call] = [:]
+    @exclusivity(unchecked) private var calls: [UInt64: Call] = [:]
     private var feeds: [UInt64: FeedBuffer] = [:]
     /// The earliest timeout of a call.
-    private var alarm: UInt64 = .max
+    @exclusivity(unchecked) private var alarm: UInt64 = .max
 
     /// Returns at once. Requests wait for the connection.
     init(unconnected settings: RemoteSettings) throws(TriremeError) {
@@ -226,7 +226,7 @@ final class ClientThread: @unchecked Sendable {
     /// Returns whether a request has failed because no replica answers.
     @discardableResult private func collect(waitingAtMost timeout: Duration?) -> Bool {
         var hasGivenUp: Bool = false
-        var answered: [(Call, Result<Call.Reply, TriremeError>)] = []
+        var answered: [Call.Waiter] = []
         var isPublished = false
         client.collect(waitingAtMost: timeout) { tag, entry in
             if feeds[tag]?.append(entry) == false { unsubscribe(tag) }
@@ -244,9 +244,9 @@ final class ClientThread: @unchecked Sendable {
             }
             switch (outcome, calls.removeValue(forKey: tag), position) {
             case (.reply(let bytes), let call?, let position?):
-                answered.append((call, .success((Array(bytes), position))))
+                call.settle(.init(reply: bytes, at: position)).map { answered.append($0) }
             case (.refused(let error), let call?, _), (.unknown(let error), let call?, _):
-                answered.append((call, .failure(error)))
+                call.settle(.failure(error)).map { answered.append($0) }
             case (.refused(let error), nil, _): feeds.removeValue(forKey: tag)?.fail(error)
             default: break
             }
@@ -254,7 +254,7 @@ final class ClientThread: @unchecked Sendable {
         // A task that has its reply sees the session of that reply.
         publish()
         groups.publish()
-        for (call, result) in answered { call.end(result) }
+        Call.resume(answered)
         for (tag, buffer) in feeds {
             client.progress(of: tag).map(buffer.note)
             buffer.announce()
