@@ -111,6 +111,16 @@ private struct Watched: WireRepresentable {
     }
 
     /// Its directory grows a second level, and loses it again.
+    @Test func rowsWithFewWideOrSetFieldsHaveTheDigestOfADictionary() throws {
+        struct Amounts { var rare: UInt64, wide: Int128 }
+        let entries = (0..<2_000).map {
+            ($0, Amounts(rare: $0 % 301 == 300 ? 7 : 0, wide: $0 % 211 == 210 ? -1 << 64 : Int128($0 / 999)))
+        }
+        #expect(
+            try Wire().digest(of: LargeDictionary(uniqueKeysWithValues: entries))
+                == Wire().digest(of: Dictionary(uniqueKeysWithValues: entries)))
+    }
+
     @Test func removalsReleaseTheirValues() {
         final class Box {}
         var table = LargeDictionary(uniqueKeysWithValues: (0..<9_000).map { ($0, Box()) })

@@ -1,16 +1,17 @@
-// Shows a service its next commands, so that it can prefetch their entries. The thread that executes the partition.
+// Decodes a service's next commands, and shows them to it so that it can prefetch their entries. The thread that executes the partition.
 import TriremeStateMachine
 import TriremeWire
 
+/// It also pays without a prefetch. A value that was just stored in small pieces is slow to load in large ones.
 @usableFromInline final class Lookahead<Service: ReplicatedService> {
     /// The entries of so many commands stay in the first-level cache until those execute.
-    @inlinable static var commands: Int { 8 }
+    @inlinable static var commands: Int { 16 }
 
     @usableFromInline let wire: Wire<Service.Command>
-    /// Holds the decoded commands between the two passes.
     @usableFromInline let memory: UnsafeMutableRawPointer
-    /// False once the service's `prefetch` has turned out to be the default.
-    @usableFromInline @exclusivity(unchecked) var isWanted: Bool = true
+    /// One bit for each place of the memory that holds a command.
+    @usableFromInline @exclusivity(unchecked) var held: UInt32 = 0
+    @usableFromInline @exclusivity(unchecked) var queue: PrefetchQueue = PrefetchQueue()
 
     init(_ wire: Wire<Service.Command>) {
         self.wire = wire
@@ -18,24 +19,37 @@ import TriremeWire
     }
     deinit { memory.deallocate() }
 
-    /// - Parameter service: it does not change. The compiler would copy a borrowed one for each call, and each retain waits for the loads.
-    @inlinable @inline(__always) func prefetch(_ next: CommandBatch.Commands, for service: inout Service) {
-        let (wire, memory, room) = (wire, memory, Wire<Service.Command>.roomBytes)
+    @inlinable @inline(__always) var pays: Bool { !queue.isDeclined || _isPOD(Service.Command.self) && !wire.isBitwise }
+
+    @inlinable @inline(__always) func room(_ place: Int) -> UnsafeMutablePointer<Service.Command> {
+        (memory + place &* Wire<Service.Command>.roomBytes).assumingMemoryBound(to: Service.Command.self)
+    }
+
+    @inlinable @inline(__always) func decode(_ next: CommandBatch.Commands, allowedBy grammar: Grammar?) {
+        assert(held == 0, "a decoded command was not executed")
         var ahead = next
-        var (count, isWanted) = (0, true)
-        for _ in 0..<Self.commands {
-            guard let bytes = ahead.next() else { break }
-            if bytes.withUnsafeBytes({ wire.initialize(memory + count * room, from: $0) }) { count += 1 }
-        }
-        withUnsafeMutablePointer(to: &isWanted) { isWanted in
-            for pass in 0..<2 {
-                for index in 0..<count {
-                    let command = (memory + index * room).assumingMemoryBound(to: Service.Command.self)
-                    service.prefetch(command.pointee, with: Prefetcher(wantsEntries: pass == 1, isWanted: isWanted))
-                    if pass == 1 { command.deinitialize(count: 1) }
-                }
+        for place in 0..<Self.commands {
+            guard let bytes = ahead.next() else { return }
+            if bytes.withUnsafeBytes({ grammar?.allows($0) != false && wire.initialize(room(place), from: $0) }) {
+                held |= 1 &<< place
             }
         }
-        self.isWanted = isWanted
+    }
+
+    /// - Parameter service: it does not change. The compiler would copy a borrowed one for each call.
+    @inlinable @inline(__always) func prefetch(for service: inout Service) {
+        guard !queue.isDeclined else { return }
+        withUnsafeMutablePointer(to: &queue) { queue in
+            for place in 0..<Self.commands where held & 1 &<< place != 0 {
+                service.prefetch(room(place).pointee, with: Prefetcher(queue))
+            }
+            queue.pointee.run()
+        }
+    }
+
+    /// Returns whether the place has a command, which the caller then has to move out.
+    @inlinable @inline(__always) func release(_ place: Int) -> Bool {
+        defer { held &= ~(1 &<< place) }
+        return held & 1 &<< place != 0
     }
 }

@@ -59,7 +59,7 @@ extension PartitionedService {
         _ batch: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter
     ) {
         runtime.execute(
-            batch, replies: &replies, prefetch: { runtime.lookahead.prefetch($0, for: &self) },
+            batch, replies: &replies, prefetch: { runtime.lookahead.prefetch(for: &self) },
             { command, context in
                 guard Self.partition(of: command) == nil else { return .executed(execute(command, in: &context)) }
                 return ServicePartitions.execute(command, inOnly: &self, context)
@@ -90,9 +90,14 @@ extension PartitionedService {
         }
         let (wire, inForce) = (try? Wire<Command>(), batch.version)
         return batch.route(among: partitions, into: routes) { bytes in
-            guard let command = bytes.withUnsafeBytes({ wire?.value(from: $0) }), version(of: command) <= inForce
-            else { return 0 }
-            return partition(of: command)
+            var number: Int? = 0
+            bytes.withUnsafeBytes { bytes in
+                _ = wire?.withDecoded(bytes) { command in
+                    if version(of: command.pointee) <= inForce { number = partition(of: command.pointee) }
+                    command.deinitialize(count: 1)
+                }
+            }
+            return number
         }
     }
 }

@@ -49,7 +49,7 @@ public protocol ReplicatedService: SendableMetatype {
     /// }
     /// ```
     ///
-    /// It is optional, and changes no result. Trireme calls it up to twice for a command, also for one that it then refuses.
+    /// It is optional, and changes no result. Trireme calls it at most once for a command, also for one that it then refuses.
     func prefetch(_ command: Command, with prefetcher: Prefetcher)
 
     /// Tells that a session has ended. None of its commands follows. Every partition hears of every session.
@@ -122,7 +122,7 @@ extension ReplicatedService {
         _ batch: borrowing CommandBatch, with runtime: ServiceRuntime<Self>, replies: inout ReplyWriter
     ) {
         runtime.execute(
-            batch, replies: &replies, prefetch: { runtime.lookahead.prefetch($0, for: &self) },
+            batch, replies: &replies, prefetch: { runtime.lookahead.prefetch(for: &self) },
             { command, context in .executed(execute(command, in: &context)) })
     }
 

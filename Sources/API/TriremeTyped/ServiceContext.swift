@@ -56,7 +56,7 @@ public struct ServiceContext<Service: ReplicatedService>: ~Copyable {
         events.pointee.cause = cause
         withRuntime { runtime in
             guard !runtime.limitsEvents else { return runtime.emit(limited: event, to: events) }
-            runtime.wires.event.withBytes(of: event, using: &runtime.buffer) { events.pointee.emit($0) }
+            runtime.wires.event.emit(event, to: &events.pointee, using: &runtime.buffer)
         }
     }
 

@@ -89,25 +89,33 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     ///
     /// - Parameters:
     ///   - undecoded: gives the reply to bytes that are not a command.
-    ///   - prefetch: gets the commands that come next.
+    ///   - prefetch: is called when ``lookahead`` has the next commands.
     @inlinable @inline(__always)
     func execute(
         _ batch: borrowing CommandBatch, replies: inout ReplyWriter,
         undecoded: (UnsafeRawBufferPointer, borrowing ServiceContext<Service>) -> [UInt8] = { _, _ in [] },
-        prefetch: (CommandBatch.Commands) -> Void = { _ in },
+        prefetch: () -> Void = {},
         _ body: (Service.Command, inout ServiceContext<Service>) -> Outcome
     ) {
         let (wires, now, version, grammar) = (wires, batch.timestamp, batch.version, rules?.commands)
         withUnsafeMutablePointer(to: &replies) { replies in
             var commands = batch.commands
+            let (lookahead, looksAhead) = (lookahead, batch.count > 1 && lookahead.pays)
             for index in 0..<batch.count {
-                if index % Lookahead<Service>.commands == 0, index + 1 < batch.count, lookahead.isWanted {
-                    prefetch(commands)
+                let place = index % Lookahead<Service>.commands
+                if looksAhead, place == 0 {
+                    lookahead.decode(commands, allowedBy: grammar)
+                    prefetch()
                 }
                 guard let bytes = commands.next() else { return }
-                guard bytes.withUnsafeBytes({ grammar?.allows($0) != false }),
-                    let command = bytes.withUnsafeBytes({ wires.command.value(from: $0) })
-                else {
+                let command: Service.Command
+                if looksAhead, lookahead.release(place) {
+                    command = lookahead.room(place).move()
+                } else if !looksAhead, bytes.withUnsafeBytes({ grammar?.allows($0) != false }),
+                    let decoded = bytes.withUnsafeBytes({ wires.command.value(from: $0) })
+                {
+                    command = decoded
+                } else {
                     let context = context(of: batch.context(of: index), now: now, version: version, replies: replies)
                     let reply = bytes.withUnsafeBytes { undecoded($0, context) }
                     finish(unexecuted: index, of: batch, with: reply, &replies.pointee)

@@ -37,15 +37,19 @@ public struct EventWriter: ~Copyable {
 
     /// Emits one event.
     @inlinable public mutating func emit(_ event: UnsafeRawBufferPointer) {
-        let footprint = Self.headerBytes + event.count
-        if capacity - end < footprint { grow(by: footprint) }
+        let target = append(byteCount: event.count)
+        if let source = event.baseAddress { target.copyMemory(from: source, byteCount: event.count) }
+    }
+    /// Adds an event, whose bytes the caller then writes. It may also overwrite `spareBytes` after them.
+    @inlinable @inline(__always)
+    package mutating func append(byteCount: Int, spareBytes: Int = 0) -> UnsafeMutableRawPointer {
+        let footprint = Self.headerBytes + byteCount
+        if capacity - end < footprint + spareBytes { grow(by: footprint + spareBytes) }
         let target = base.unsafelyUnwrapped + end
         target.storeBytes(of: cause, as: Cause.self)
-        target.storeBytes(of: UInt64(truncatingIfNeeded: event.count), toByteOffset: 4, as: UInt64.self)
-        if let source = event.baseAddress {
-            (target + Self.headerBytes).copyMemory(from: source, byteCount: event.count)
-        }
+        target.storeBytes(of: UInt64(truncatingIfNeeded: byteCount), toByteOffset: 4, as: UInt64.self)
         end += footprint
+        return target + Self.headerBytes
     }
     /// Emits one event.
     @inlinable public mutating func emit(_ event: borrowing RawSpan) { event.withUnsafeBytes { emit($0) } }
@@ -73,7 +77,7 @@ public struct EventWriter: ~Copyable {
     @inlinable package var isEmpty: Bool { end == 0 }
 
     /// The event at an offset, which then moves on to the next one. The first is at 0.
-    package func event(at offset: inout Int) -> (cause: Cause, bytes: UnsafeRawBufferPointer)? {
+    @inlinable package func event(at offset: inout Int) -> (cause: Cause, bytes: UnsafeRawBufferPointer)? {
         guard offset < end, let start = base?.advanced(by: offset) else { return nil }
         let length = Int(start.loadUnaligned(fromByteOffset: 4, as: UInt64.self))
         offset += Self.headerBytes + length

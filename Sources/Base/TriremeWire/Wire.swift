@@ -1,4 +1,5 @@
 // The encoding of commands, replies, queries, answers and events (docs/reference/encoding.md).
+import TriremeStateMachine
 
 #if _endian(big) || _pointerBitWidth(_32)
     #error("TriremeWire copies integers as they are in memory, so it needs a little-endian 64-bit CPU.")
@@ -27,7 +28,7 @@ public struct Wire<Value>: @unchecked Sendable {
     /// There is at least one byte, unless the value nests more than 64 levels deep or has a count above `UInt32.max`. Such a
     /// value has no encoding, and gives no bytes.
     @inlinable public func encode(_ value: Value) -> [UInt8] {
-        if _isPOD(Value.self), plan.pointee.isBitwise { return withUnsafeBytes(of: value) { Array($0) } }
+        if isBitwise { return withUnsafeBytes(of: value) { Array($0) } }
         var buffer = WireBuffer()
         encode(value, into: &buffer)
         return buffer.withBytes { Array($0) }
@@ -40,19 +41,39 @@ public struct Wire<Value>: @unchecked Sendable {
     public func encode(_ value: Value, into buffer: inout WireBuffer) {
         let size = MemoryLayout<Value>.size
         withUnsafePointer(to: value) { value in
-            if _isPOD(Value.self), plan.pointee.isBitwise {
+            if isBitwise {
                 buffer.count = 0
                 buffer.extend(by: size).copyMemory(from: value, byteCount: size)
-            } else if size <= FlatLayout.sizeLimit,
-                let full = plan.pointee.flat ?? plan.pointee.flatCases?[Plan.tag(of: value, plan)]
-            {
-                let flat = FlatLayout.choose(from: full) {
-                    UnsafeRawPointer(value).load(fromByteOffset: Int($0.memory), as: UInt8.self) & 1 != 0
-                }
-                flat.pointee.encode(value, size: size, into: &buffer)
+            } else if let flat = flatLayout(of: value) {
+                buffer.count = flat.pointee.byteCount
+                flat.pointee.encode(value, size: size, to: buffer.base)
             } else {
                 Plan.encode(value, plan, into: &buffer)
             }
+        }
+    }
+
+    /// Whether a value's memory is its encoding.
+    @inlinable package var isBitwise: Bool { _isPOD(Value.self) && plan.pointee.isBitwise }
+
+    @inlinable @inline(__always) func flatLayout(of value: UnsafeRawPointer) -> UnsafePointer<FlatLayout>? {
+        guard MemoryLayout<Value>.size <= FlatLayout.sizeLimit,
+            let full = plan.pointee.flat ?? plan.pointee.flatCases?[Plan.tag(of: value, plan)]
+        else { return nil }
+        return FlatLayout.choose(from: full) { value.load(fromByteOffset: Int($0.memory), as: UInt8.self) & 1 != 0 }
+    }
+
+    /// Emits a value as an event. One of fixed length is encoded in its place.
+    @inlinable @inline(__always)
+    package func emit(_ value: Value, to events: inout EventWriter, using buffer: inout WireBuffer) {
+        guard !isBitwise else { return withUnsafeBytes(of: value) { events.emit($0) } }
+        withUnsafePointer(to: value) { value in
+            guard let flat = flatLayout(of: value) else {
+                Plan.encode(value, plan, into: &buffer)
+                return events.emit(buffer.bytes)
+            }
+            let target = events.append(byteCount: flat.pointee.byteCount, spareBytes: FlatLayout.excessBytes)
+            flat.pointee.encode(value, size: MemoryLayout<Value>.size, to: target)
         }
     }
 
@@ -61,7 +82,7 @@ public struct Wire<Value>: @unchecked Sendable {
     package func withBytes<Failure>(
         of value: Value, using buffer: inout WireBuffer, _ body: (UnsafeRawBufferPointer) throws(Failure) -> Void
     ) throws(Failure) {
-        if _isPOD(Value.self), plan.pointee.isBitwise { return try withUnsafeBytes(of: value, body) }
+        if isBitwise { return try withUnsafeBytes(of: value, body) }
         encode(value, into: &buffer)
         try body(buffer.bytes)
     }
@@ -96,20 +117,25 @@ public struct Wire<Value>: @unchecked Sendable {
     /// It allocates only what the value itself holds, and a temporary copy of a value of more than 1 KiB or with added fields.
     @inlinable @inline(__always)
     public func value(from bytes: UnsafeRawBufferPointer) -> Value? {
-        if _isPOD(Value.self), plan.pointee.isBitwise {
+        if isBitwise {
             guard bytes.count == MemoryLayout<Value>.size else { return nil }
             return .some(bytes.baseAddress.unsafelyUnwrapped.loadUnaligned(as: Value.self))
         }
-        // The fast path writes whole words, and uses the last word to pad bytes that are shorter than one.
-        let wordBytes = (MemoryLayout<Value>.size + 7) & ~7
-        return withUnsafeTemporaryAllocation(byteCount: wordBytes + 8, alignment: 16) { memory in
+        return withDecoded(bytes) { decoded -> Value in decoded.move() }
+    }
+
+    /// Gives `body` the value that has these bytes, to move or to destroy. Reading single fields there is faster than copying the value.
+    @inlinable @inline(__always)
+    package func withDecoded<Result>(_ bytes: UnsafeRawBufferPointer, _ body: (UnsafeMutablePointer<Value>) -> Result)
+        -> Result?
+    {
+        withUnsafeTemporaryAllocation(byteCount: Self.roomBytes, alignment: 16) { memory in
             let target = memory.baseAddress.unsafelyUnwrapped
-            guard decode(bytes, into: target, spare: target + wordBytes) else { return nil }
-            return .some(target.assumingMemoryBound(to: Value.self).move())
+            return initialize(target, from: bytes) ? .some(body(target.assumingMemoryBound(to: Value.self))) : nil
         }
     }
 
-    /// What ``initialize(_:from:)`` may write.
+    /// What ``initialize(_:from:)`` may write. The fast path writes whole words, and uses the last word to pad bytes that are shorter than one.
     @inlinable package static var roomBytes: Int { (MemoryLayout<Value>.size + 15) & ~15 + 16 }
 
     /// As ``value(from:)``, without copies of a large value. Returns whether the target is initialized.
@@ -117,14 +143,12 @@ public struct Wire<Value>: @unchecked Sendable {
     /// - Parameter target: ``roomBytes``, aligned to 16.
     @inlinable @inline(__always)
     package func initialize(_ target: UnsafeMutableRawPointer, from bytes: UnsafeRawBufferPointer) -> Bool {
-        decode(bytes, into: target, spare: target + Self.roomBytes - 8)
-    }
-
-    @inlinable @inline(__always)
-    func decode(_ bytes: UnsafeRawBufferPointer, into target: UnsafeMutableRawPointer, spare: UnsafeMutableRawPointer)
-        -> Bool
-    {
-        let size = MemoryLayout<Value>.size
+        let (size, spare) = (MemoryLayout<Value>.size, target + Self.roomBytes - 8)
+        if isBitwise {
+            guard bytes.count == size else { return false }
+            target.copyMemory(from: bytes.baseAddress.unsafelyUnwrapped, byteCount: size)
+            return true
+        }
         guard size <= FlatLayout.sizeLimit, var input = bytes.baseAddress else {
             return Plan.decode(bytes, plan, into: target)
         }

@@ -113,7 +113,9 @@ private struct Memos<Entries: Table>: PartitionedService, TimedService, Sendable
 
             func prefetch(_ key: Int, with prefetcher: Prefetcher) {
                 Self.calls.withLock { $0.append("prefetch \(key)") }
-                counts.prefetch(key, with: prefetcher)
+                // More keys than one run takes, and a table that is gone before they are loaded.
+                for other in key..<key + 10 { counts.prefetch(other, with: prefetcher) }
+                counts.mapValues { [$0] }.prefetch(key, with: prefetcher)
             }
             mutating func execute(_ key: Int, in context: inout Context) {
                 Self.calls.withLock { $0.append("execute \(key)") }
@@ -121,15 +123,36 @@ private struct Memos<Entries: Table>: PartitionedService, TimedService, Sendable
             }
         }
         var machine = try ServiceMachine(Counts())
-        let batch = CommandBatch(try (990..<1_010).map { try Wire().encode($0) } + [[1]])
+        let batch = CommandBatch(try [[1]] + (990..<1_010).map { try Wire().encode($0) } + [[1]])
         var replies = ReplyWriter(for: batch)
         machine.apply(batch, replies: &replies)
 
         let calls = Counts.calls.withLock { $0 }
         for key in 990..<1_010 {
-            #expect(calls.filter { $0.hasSuffix(" \(key)") }.map(\.first) == ["p", "p", "e"])
+            #expect(calls.filter { $0.hasSuffix(" \(key)") }.map(\.first) == ["p", "e"])
             #expect(machine.service.counts[key] == 1)
         }
+    }
+
+    @Test func commandsThatAreDecodedAheadGiveTheirEventsInOrder() throws {
+        enum Note {
+            case short(Bool)
+            case long(UInt8, Int, UInt16?)
+        }
+        struct Echo: ReplicatedService {
+            typealias Event = Note
+            mutating func execute(_ note: Note, in context: inout Context) { context.emit(note) }
+        }
+        let wire = try Wire<Note>()
+        let commands: [[UInt8]] = (0..<999).map {
+            $0 % 7 == 0 ? [1] : wire.encode($0 % 3 == 0 ? .short(true) : .long(9, -$0, $0 % 2 == 0 ? nil : 5))
+        }
+        var machine = try ServiceMachine(Echo())
+        let batch = CommandBatch(commands)
+        var replies = ReplyWriter(for: batch)
+        machine.apply(batch, replies: &replies)
+        let events = replies.allEvents
+        #expect(events == commands.filter { $0 != [1] })
     }
 
     @Test func aStateWithAClassIsWrittenInOneStep() throws {

@@ -78,7 +78,7 @@ extension TransactionalService {
         participant.noteRequests(batch.count)
         runtime.execute(
             batch, replies: &replies, undecoded: { participant.execute(step: $0, of: &self, in: $1) },
-            prefetch: { runtime.lookahead.prefetch($0, for: &self) },
+            prefetch: { runtime.lookahead.prefetch(for: &self) },
             { command, context in
                 if participant.hasObstacles,
                     participant.obstructed.contains(Self.key(of: command).range),

@@ -1,7 +1,12 @@
-// Operations on memory that Swift lacks. The large tables inline them.
+// Operations on memory that Swift lacks.
 #pragma once
 
+#include <stddef.h>
 #include <stdint.h>
+
+/// The thread is about to allocate so many bytes, probably as one of many such allocations. A thread's heap otherwise grows page by page,
+/// and each page costs a system call and a page fault.
+void trm_heap_expect(size_t bytes);
 
 /// Starts to load a cache line. The address need not be valid.
 static inline void trm_prefetch_line(const void *_Nonnull address) { __builtin_prefetch(address); }

@@ -26,16 +26,25 @@ import CTriremeMemory
             page.elements + place(of: number) &* stride
         }
 
+        /// Loads an entry's first 256 bytes.
+        @inlinable @inline(__always) func prefetch(_ number: Int, in page: RawRow) {
+            let entry = entry(number, in: page)
+            var offset = min(stride, 256) &- 1
+            trm_prefetch_line(entry)
+            while offset > 0 {
+                trm_prefetch_line(entry + offset)
+                offset &-= 64
+            }
+        }
+
         /// Finds an entry. It also starts to load the entry, and the header that a write to it needs.
         @inlinable @inline(__always) func fetch(_ number: Int, from pages: PageDirectory.Reader)
             -> UnsafeMutableRawPointer
         {
             let page = pages[number &>> shift]
-            let entry = entry(number, in: page)
-            for offset in Swift.stride(from: 0, to: min(stride, 256), by: 64) { trm_prefetch_line(entry + offset) }
-            trm_prefetch_line(entry + min(stride, 256) - 1)
+            prefetch(number, in: page)
             page.prefetchHeader()
-            return entry
+            return entry(number, in: page)
         }
     }
 
@@ -83,12 +92,14 @@ import CTriremeMemory
 
 /// Walks through ``EntryPages`` in the order of their tags.
 @usableFromInline struct PageCursor {
-    /// So many slots ahead, an entry has time to arrive from memory.
-    private static var prefetchDistance: Int { 12 }
+    /// The cursor prefetches the entries of so many slots at once (``PrefetchQueue`` says why). It begins with few, for short walks.
+    private static var burstSlots: ClosedRange<Int> { 4...64 }
 
     private let pages: EntryPages
     private let geometry: EntryPages.Geometry
     @usableFromInline var tags: TagCursor
+    private var burst: Int = burstSlots.lowerBound
+    private var prefetched: Int = 0
 
     @usableFromInline init(_ pages: EntryPages, _ geometry: EntryPages.Geometry, from tag: UInt32, isBackward: Bool) {
         (self.pages, self.geometry) = (pages, geometry)
@@ -98,11 +109,23 @@ import CTriremeMemory
     /// Returns `nil`, and stays where it is, at the end and at a tag whose entries are in the tree.
     @usableFromInline mutating func next() -> UnsafeMutableRawPointer? {
         guard let number = tags.current?.value, number < EntryPages.inTree else { return nil }
-        let directory = pages.directory.reader
-        if let later = tags.value(ahead: Self.prefetchDistance), later < EntryPages.inTree {
-            _ = geometry.fetch(Int(later), from: directory)
-        }
+        if prefetched <= 0 { prefetchBurst() }
+        prefetched &-= 1
         tags.advance()
-        return geometry.entry(Int(number), in: directory[Int(number) >> geometry.shift])
+        return geometry.entry(Int(number), in: pages.directory.reader[Int(number) &>> geometry.shift])
+    }
+
+    @inline(never) private mutating func prefetchBurst() {
+        var (numbers, count) = (InlineArray<64, UInt32>(repeating: 0), 0)
+        // Without a branch, since free slots come at random. Their lower half is above any entry's number.
+        for word in tags.slots(ahead: burst) {
+            numbers[count] = UInt32(truncatingIfNeeded: word)
+            count &+= numbers[count] < EntryPages.inTree ? 1 : 0
+        }
+        let (directory, geometry) = (pages.directory.reader, geometry)
+        for index in 0..<count {
+            geometry.prefetch(Int(numbers[index]), in: directory[Int(numbers[index]) &>> geometry.shift])
+        }
+        (prefetched, burst) = (count, min(2 * burst, Self.burstSlots.upperBound))
     }
 }

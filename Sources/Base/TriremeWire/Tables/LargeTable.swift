@@ -37,6 +37,17 @@ public struct LargeTable<Order: KeyOrder, Value> {
             Order.ordersText && spellings != nil
                 ? reordered.store.value(at: search(key).probe) : store.value(at: search(key).probe)
         }
+        set {
+            guard let newValue else {
+                _ = removeValue(forKey: key)
+                return
+            }
+            let (probe, isRespelled) = search(toWrite: key)
+            guard let slot = store.slot(at: probe) else {
+                return insert(newValue, for: key, at: probe, isRespelled: isRespelled)
+            }
+            slot.pointee = newValue
+        }
         _modify {
             let (probe, isRespelled) = search(toWrite: key)
             let slot = store.slot(at: probe)
@@ -76,7 +87,7 @@ public struct LargeTable<Order: KeyOrder, Value> {
     ///
     /// Call it in `ReplicatedService.prefetch(_:with:)`, for each key that the command will read or write.
     @inlinable @inline(__always) public func prefetch(_ key: Key, with prefetcher: Prefetcher) {
-        store.prefetch(Probe(key), entry: prefetcher.wantsEntries)
+        store.prefetch(Probe(key), in: &prefetcher.queue.pointee)
     }
 
     /// Sets a key's value, and returns the former one.

@@ -32,7 +32,11 @@ import CTriremeMemory
         }
     }
 
-    @inlinable @inline(__always) func prefetchHeader() { trm_prefetch_line(address + Self.headerOffset) }
+    /// A write needs both headers, which may be in two cache lines.
+    @inlinable @inline(__always) func prefetchHeader() {
+        trm_prefetch_line(address)
+        trm_prefetch_line(address + Self.headerOffset)
+    }
 
     // MARK: The cached digest
 

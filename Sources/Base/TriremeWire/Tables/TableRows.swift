@@ -20,6 +20,13 @@ struct RowShape {
     let lowestLinkOffset: Int
     let linkOffset: Int
 
+    /// Starts to load a row of entries. The CPU does not read ahead from one allocation to the next.
+    func prefetch(_ row: RawRow) {
+        for offset in Swift.stride(from: 0, to: min(row.count * stride, 4_096), by: 64) {
+            trm_prefetch_line(row.elements + offset)
+        }
+    }
+
     func link(_ index: Int, of row: RawRow, height: Int) -> UnsafeRawPointer {
         UnsafeRawPointer(row.elements + index * linkStride + (height == 1 ? lowestLinkOffset : linkOffset))
     }
@@ -34,13 +41,11 @@ struct EntryRun {
     let keys: UnsafeRawPointer
     let values: UnsafeRawPointer
 
-    /// It starts to load the row, since the processor does not read ahead from one allocation to the next.
     fileprivate init(_ row: RawRow, _ shape: RowShape) {
         (self.row, count, stride) = (row, row.count, shape.stride)
         (keys, values) = (
             UnsafeRawPointer(row.elements + shape.keyOffset), UnsafeRawPointer(row.elements + shape.valueOffset)
         )
-        for offset in Swift.stride(from: 0, to: min(count * stride, 4_096), by: 64) { trm_prefetch_line(keys + offset) }
     }
 }
 
@@ -63,6 +68,11 @@ struct RowTree {
         } else {
             for index in 0..<row.count { RawRow(at: shape.link(index, of: row, height: height))?.prefetchHeader() }
             for index in 0..<row.count {
+                if height == 1, index + 1 < row.count, let next = RawRow(at: shape.link(index + 1, of: row, height: 1)),
+                    epoch.flatMap(next.digest) == nil
+                {
+                    shape.prefetch(next)
+                }
                 guard let child = RawRow(at: shape.link(index, of: row, height: height)),
                     let part = sum(of: child, height: height - 1, epoch, digest)
                 else { return nil }
@@ -96,6 +106,7 @@ struct TableRows {
         while let part = ahead.popLast() {
             defer { withExtendedLifetime(part) {} }
             let row = RawRow(part.root)
+            if let next = ahead.last, next.height == 0 { next.shape.prefetch(RawRow(next.root)) }
             guard part.height > 0 || body(EntryRun(row, part.shape)) else { return false }
             for index in (0..<(part.height > 0 ? row.count : 0)).reversed() {
                 let child = part.shape.link(index, of: row, height: part.height).load(as: AnyObject.self)

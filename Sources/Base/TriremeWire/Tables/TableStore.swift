@@ -56,13 +56,32 @@ import Glibc
     @inlinable @inline(__always) func place(of probe: Probe) -> Place {
         guard let pages else { return .tree }
         let (index, directory) = (pages.pointee.index.reader, pages.pointee.directory.reader)
-        guard let number = index[Self.tag(of: probe.rank)] else { return .nowhere }
+        let tag = Self.tag(of: probe.rank)
+        guard case (let leaf?, let homes, let shift) = index.leaf(for: tag) else { return .nowhere }
+        guard let number = TagIndex.value(for: tag, in: leaf, shift: shift, homes: homes) else {
+            // An insertion often follows.
+            leaf.prefetchHeader()
+            return .nowhere
+        }
         guard number < EntryPages.inTree else { return .tree }
         let entry = Self.geometry.fetch(Int(number), from: directory).assumingMemoryBound(to: Entry.self)
         // Keys with the same memory have the same hash, so the stored key need not be hashed.
-        let isIdentical = withUnsafePointer(to: probe.key) { memcmp($0, entry, MemoryLayout<Key>.size) == 0 }
-        return isIdentical || Self.compare(probe, with: entry.pointee.key) == 0
+        return Self.isIdentical(probe.key, entry) || Self.compare(probe, with: entry.pointee.key) == 0
             ? .page(number: Int(number), entry) : .nowhere
+    }
+
+    /// Word by word, since the key is in registers. A wider load would wait until all earlier instructions are done.
+    @inlinable @inline(__always) static func isIdentical(_ key: Key, _ stored: UnsafeRawPointer) -> Bool {
+        withUnsafeBytes(of: key) { own in
+            guard own.count % 8 == 0 else { return memcmp(own.baseAddress.unsafelyUnwrapped, stored, own.count) == 0 }
+            var difference: UInt64 = 0
+            for offset in stride(from: 0, to: own.count, by: 8) {
+                difference |=
+                    own.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+                    ^ stored.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+            }
+            return difference == 0
+        }
     }
 
     @inlinable @inline(never) static func compare(_ probe: Probe, with key: Key) -> Int {
@@ -173,9 +192,8 @@ import Glibc
         guard let valueOffset = MemoryLayout<Entry>.offset(of: \.value) else { preconditionFailure() }
         var (page, doubles) = (RawRow?.none, [(key: Key, value: Value)]())
         for index in 0..<added {
-            if index + 8 < added, case let reader = pages.pointee.index.reader {
-                reader.prefetch(tags[index + 8])
-                reader.prefetchForInsertion(tags[index + 8])
+            if index % 32 == 0, case let reader = pages.pointee.index.reader {
+                for later in index..<min(index + 32, added) { reader.prefetchForInsertion(tags[later]) }
             }
             guard pages.pointee.index[tags[index]] == nil, pages.pointee.count < EntryPages.inTree else {
                 let (probe, value) = (Probe((keys + index).move()), (values + index).move())
@@ -197,15 +215,10 @@ import Glibc
 
     // MARK: Prefetching
 
-    @inlinable @inline(__always) func prefetch(_ probe: Probe, entry wantsEntry: Bool) {
+    @inlinable @inline(__always) func prefetch(_ probe: Probe, in queue: inout PrefetchQueue) {
         defer { withExtendedLifetime(box) {} }
-        guard let pages else { return tree.prefetch(probe, entry: wantsEntry) }
-        let (index, directory, tag) = (
-            pages.pointee.index.reader, pages.pointee.directory.reader, Self.tag(of: probe.rank)
-        )
-        guard wantsEntry else { return index.prefetch(tag) }
-        guard let number = index[tag] else { return index.prefetchForInsertion(tag) }
-        if number < EntryPages.inTree { _ = Self.geometry.fetch(Int(number), from: directory) }
+        guard Order.isByHash, let owner = box.map(RawRow.init) else { return tree.prefetch(probe) }
+        queue.add(Self.tag(of: probe.rank), in: owner, Self.geometry)
     }
 }
 

@@ -73,7 +73,7 @@ import CTriremeMemory
                 if count <= first || compare(with: items + count - 1) >= 0 { return count }
                 var (end, step) = (first, Entries.countMaximum / 2)
                 while step > 0 {
-                    if step == 2 { for place in 0..<3 { trm_prefetch_line(items + end + place) } }
+                    if step == 2 { TableTree.prefetchCandidates(items + end - 1) }
                     end &+= compare(with: items + min(end &+ step, count) - 1) >= 0 ? step : 0
                     step /= 2
                 }
@@ -116,8 +116,18 @@ import CTriremeMemory
 
     /// The first steps of a binary search then wait for memory once, and not once each.
     @inlinable @inline(__always) static func prefetchSearch<Payload>(in row: RawRow, of _: Payload.Type) {
-        for place in stride(from: 3, to: Entries.countMaximum, by: 4) {
+        let step = MemoryLayout<Item<Payload>>.stride <= 32 ? 2 : 4
+        row.prefetchHeader()
+        for place in stride(from: step - 1, to: Entries.countMaximum, by: step) {
             trm_prefetch_line(row.elements(Item<Payload>.self) + place)
+        }
+    }
+
+    /// The search ends at one of these four items. Their values then come together with their keys.
+    @inlinable @inline(__always) static func prefetchCandidates<Payload>(_ items: UnsafeMutablePointer<Item<Payload>>) {
+        let itemBytes = MemoryLayout<Item<Payload>>.stride
+        for offset in stride(from: 0, through: 4 * itemBytes, by: itemBytes <= 192 ? 64 : itemBytes) {
+            trm_prefetch_line(UnsafeRawPointer(items) + offset)
         }
     }
 
@@ -140,11 +150,10 @@ import CTriremeMemory
         return row.elements(Item<Value>.self)[index].payload
     }
 
-    @inlinable func prefetch(_ probe: Probe, entry wantsEntry: Bool) {
+    @inlinable func prefetch(_ probe: Probe) {
         defer { withExtendedLifetime(root) {} }
         var probe = probe
-        guard !wantsEntry, let row = entries(covering: &probe) else { return }
-        row.prefetchHeader()
+        guard let row = entries(covering: &probe) else { return }
         Self.prefetchSearch(in: row, of: Value.self)
     }
 

@@ -20,11 +20,9 @@
         slots.indices.contains(place) ? (UInt32(slots[place] >> 32), UInt32(truncatingIfNeeded: slots[place])) : nil
     }
 
-    /// The value that is so many slots ahead in the present leaf, if that slot has one.
-    func value(ahead distance: Int) -> UInt32? {
-        let later = place + distance * step
-        return slots.indices.contains(later) && slots[later] != TagIndex.free
-            ? UInt32(truncatingIfNeeded: slots[later]) : nil
+    /// The present slot and those after it, up to so many and within the present leaf.
+    func slots(ahead count: Int) -> UnsafeBufferPointer<UInt64> {
+        UnsafeBufferPointer(rebasing: step > 0 ? slots[place...].prefix(count) : slots[...place].suffix(count))
     }
 
     @usableFromInline mutating func advance() {

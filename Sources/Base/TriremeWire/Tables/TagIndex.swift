@@ -12,8 +12,8 @@ import CTriremeMemory
     private static var width: Int { 1 << Int(digitBits) }
     /// A leaf with more tags becomes a node, and a node with fewer becomes a leaf.
     private static var leafCounts: ClosedRange<UInt32> { 256...1_024 }
-    /// Free slots after a leaf's last tag, at least.
-    private static var spareSlots: Int { 6 }
+    /// A leaf has at least so many slots after its homes.
+    @inlinable static var spareSlots: Int { 6 }
 
     /// All that a lookup needs of a child is here, so it never reads the child's header.
     @usableFromInline struct Link {
@@ -43,13 +43,28 @@ import CTriremeMemory
     /// The slot that has the tag, or else the one that it would take.
     @inlinable @inline(__always)
     static func slot(for tag: UInt32, in leaf: RawRow, shift: UInt32, homes: UInt32) -> UnsafeMutablePointer<UInt64> {
-        var slot = leaf.elements(UInt64.self) + home(of: tag, shift: shift, homes: homes)
-        let end = slot + 32
+        var slot = leaf.elements(UInt64.self) + Self.home(of: tag, shift: shift, homes: homes)
+        let (home, end) = (slot, slot + 32)
+        // Most searches end here. Without a branch to mispredict, the CPU goes on to the next lookup while this one waits for memory.
+        for offset in 0..<spareSlots { slot += home[offset] < UInt64(tag) << 32 ? 1 : 0 }
         while slot.pointee < UInt64(tag) << 32 {
             slot += 1
             if slot == end { return search(for: tag, in: leaf, from: slot) }
         }
         return slot
+    }
+
+    @inlinable @inline(__always)
+    static func value(for tag: UInt32, in leaf: RawRow, shift: UInt32, homes: UInt32) -> UInt32? {
+        let word = slot(for: tag, in: leaf, shift: shift, homes: homes).pointee
+        return word >> 32 == tag && word != free ? UInt32(truncatingIfNeeded: word) : nil
+    }
+
+    /// A search often reaches the next cache line.
+    @inlinable @inline(__always) static func prefetch(_ tag: UInt32, in leaf: RawRow, shift: UInt32, homes: UInt32) {
+        let slot = leaf.elements(UInt64.self) + home(of: tag, shift: shift, homes: homes)
+        trm_prefetch_line(slot)
+        trm_prefetch_line(slot + 6)
     }
 
     /// For a crowded leaf. From a tag's home on, all lower tags come before the first slot that is free or has another tag.
@@ -87,18 +102,14 @@ import CTriremeMemory
 
         @inlinable @inline(__always) subscript(tag: UInt32) -> UInt32? {
             guard case (let leaf?, let homes, let shift) = leaf(for: tag) else { return nil }
-            let word = slot(for: tag, in: leaf, shift: shift, homes: homes).pointee
-            return word >> 32 == tag && word != free ? UInt32(truncatingIfNeeded: word) : nil
+            return value(for: tag, in: leaf, shift: shift, homes: homes)
         }
 
-        @inlinable @inline(__always) func prefetch(_ tag: UInt32) {
+        @inline(__always) func prefetchForInsertion(_ tag: UInt32) {
             guard case (let leaf?, let homes, let shift) = leaf(for: tag) else { return }
-            let slot = leaf.elements(UInt64.self) + home(of: tag, shift: shift, homes: homes)
-            trm_prefetch_line(slot)
-            trm_prefetch_line(slot + 6)
+            prefetch(tag, in: leaf, shift: shift, homes: homes)
+            leaf.prefetchHeader()
         }
-
-        @inlinable @inline(__always) func prefetchForInsertion(_ tag: UInt32) { leaf(for: tag).row?.prefetchHeader() }
     }
 
     // MARK: Writing

@@ -1,4 +1,5 @@
 // The memory of one node of a large table: a header, and the elements right after it.
+import CTriremeMemory
 
 /// ``RawRow`` relies on this layout.
 @usableFromInline struct TreeRowHeader {
@@ -20,6 +21,7 @@
     @inlinable deinit { elements.deinitialize(count: count) }
 
     @inlinable static func make(capacity: Int) -> TreeRow {
+        if case let bytes = capacity * MemoryLayout<Element>.stride, bytes >= 2_048 { trm_heap_expect(bytes) }
         let row = unsafeDowncast(
             create(minimumCapacity: capacity) { _ in TreeRowHeader(capacity: capacity) }, to: TreeRow.self)
         precondition(RawRow(row).elements == UnsafeMutableRawPointer(row.elements), "a row has another layout")

@@ -203,6 +203,13 @@
         }
         switch (plan.pointee.kind, plan.pointee.size) {
         case (.unsigned, 16), (.signed, 16):
+            // Amounts seldom use their upper half, and 0 adds nothing.
+            var upperBits: UInt64 = 0
+            fill {
+                upperBits |= $0.load(fromByteOffset: 8, as: UInt64.self)
+                return $0.load(as: UInt64.self)
+            }
+            guard upperBits != 0 else { return }
             fill { $0.load(as: UInt64.self) &+ Self.mix($0.load(fromByteOffset: 8, as: UInt64.self)) }
         case (.unsigned, 8), (.signed, 8): fill { $0.load(as: UInt64.self) }
         case (.unsigned, 4), (.signed, 4): fill { UInt64($0.load(as: UInt32.self)) }
@@ -214,6 +221,7 @@
                 let part = memory.baseAddress.unsafelyUnwrapped
                 for field in plan.pointee.members {
                     digest(column: first + field.offset, run, field.plan, depth: depth + 1, into: part)
+                    guard (0..<count).contains(where: { part[$0] != 0 }) else { continue }
                     for index in 0..<count {
                         let term = Self.mix(part[index] &+ field.key)
                         words[index] &+= part[index] == 0 ? 0 : term

@@ -23,7 +23,7 @@ extension FlatLayout {
         guard others.count <= optionalsLimit, others.allSatisfy({ $0.action == .other && isFlatOptional($0.plan) })
         else { return false }
         let mostBytes = others.reduce(plan.pointee.leastBytes) { $0 + $1.plan.inner.pointee.leastBytes }
-        return 4 + mostBytes + 8 <= WireBuffer.leastCapacity
+        return 4 + mostBytes + excessBytes <= WireBuffer.leastCapacity
     }
 
     /// Whether it wraps a value of fixed length, and a byte after that value is 1 for `nil`. An optional `Bool` has no such byte, for example.

@@ -9,6 +9,7 @@
 struct FlatLayout {
     /// Larger values take the general path, whose `memcpy` is faster for them.
     @inlinable static var sizeLimit: Int { 256 }
+    @inlinable static var excessBytes: Int { 8 }
 
     /// The part of a word in memory that comes from one load of the wire.
     @usableFromInline struct Piece {
@@ -95,11 +96,9 @@ struct FlatLayout {
         return layout
     }
 
-    /// Replaces the buffer's bytes. Each store of a word may write too much, which a later store corrects.
+    /// Writes `byteCount` bytes, and up to ``excessBytes`` after them. Each store of a word may write too much, which a later store corrects.
     @inlinable @inline(__always)
-    func encode(_ value: UnsafeRawPointer, size: Int, into buffer: inout WireBuffer) {
-        let output = buffer.base
-        buffer.count = byteCount
+    func encode(_ value: UnsafeRawPointer, size: Int, to output: UnsafeMutableRawPointer) {
         output.storeBytes(of: code, as: UInt32.self)
         for index in 0..<size / 8 {
             let word = value.loadUnaligned(fromByteOffset: index &* 8, as: UInt64.self)

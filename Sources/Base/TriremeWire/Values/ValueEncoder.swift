@@ -185,7 +185,11 @@ struct ValueEncoder {
     private mutating func encode(_ run: EntryRun, ofTable plan: PlanPointer) -> Bool {
         let (key, value) = (plan.inner, plan.pointee.members[1].plan)
         if key.pointee.isBitwise, value.pointee.isBitwise, key.pointee.size + value.pointee.size == run.stride {
-            buffer.pointee.append(run.keys, count: run.count * run.stride)
+            let bytes = UnsafeRawBufferPointer(start: run.keys, count: run.count * run.stride)
+            if let spill, bytes.count >= 2_048 {
+                return spill.pointee.empty(&buffer.pointee) && spill.pointee.take(bytes)
+            }
+            buffer.pointee.append(run.keys, count: bytes.count)
             return goesOn()
         }
         for offset in stride(from: 0, to: run.count * run.stride, by: run.stride) {
