@@ -113,9 +113,8 @@ private struct Watched: WireRepresentable {
     /// Its directory grows a second level, and loses it again.
     @Test func rowsWithFewWideOrSetFieldsHaveTheDigestOfADictionary() throws {
         struct Amounts { var rare: UInt64, wide: Int128 }
-        let entries = (0..<2_000).map {
-            ($0, Amounts(rare: $0 % 301 == 300 ? 7 : 0, wide: $0 % 211 == 210 ? -1 << 64 : Int128($0 / 999)))
-        }
+        var entries: [(Int, Amounts)] = (0..<2_000).map { ($0, Amounts(rare: 0, wide: 0)) }
+        (entries[300].1.rare, entries[900].1.wide, entries[1_999].1.wide) = (7, 5, Int128.min)
         #expect(
             try Wire().digest(of: LargeDictionary(uniqueKeysWithValues: entries))
                 == Wire().digest(of: Dictionary(uniqueKeysWithValues: entries)))

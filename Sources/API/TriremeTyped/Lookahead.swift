@@ -25,10 +25,11 @@ import TriremeWire
         (memory + place &* Wire<Service.Command>.roomBytes).assumingMemoryBound(to: Service.Command.self)
     }
 
-    @inlinable @inline(__always) func decode(_ next: CommandBatch.Commands, allowedBy grammar: Grammar?) {
+    /// - Parameter count: the commands that are left by the batch's header. A malformed payload may have more, which nobody executes.
+    @inlinable @inline(__always) func decode(_ next: CommandBatch.Commands, count: Int, allowedBy grammar: Grammar?) {
         assert(held == 0, "a decoded command was not executed")
         var ahead = next
-        for place in 0..<Self.commands {
+        for place in 0..<min(count, Self.commands) {
             guard let bytes = ahead.next() else { return }
             if bytes.withUnsafeBytes({ grammar?.allows($0) != false && wire.initialize(room(place), from: $0) }) {
                 held |= 1 &<< place

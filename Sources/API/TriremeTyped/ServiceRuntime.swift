@@ -104,7 +104,7 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
             for index in 0..<batch.count {
                 let place = index % Lookahead<Service>.commands
                 if looksAhead, place == 0 {
-                    lookahead.decode(commands, allowedBy: grammar)
+                    lookahead.decode(commands, count: batch.count - index, allowedBy: grammar)
                     prefetch()
                 }
                 guard let bytes = commands.next() else { return }

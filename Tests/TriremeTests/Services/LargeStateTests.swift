@@ -155,6 +155,32 @@ private struct Memos<Entries: Table>: PartitionedService, TimedService, Sendable
         #expect(events == commands.filter { $0 != [1] })
     }
 
+    @Test func nothingExecutesBeyondABatchsCountOrOutsideTheSchemaInForce() throws {
+        struct Older: ReplicatedService {
+            enum Command { case add }
+            mutating func execute(_ command: Command, in context: inout Context) {}
+        }
+        struct Newer: ReplicatedService {
+            enum Command { case add, clear }
+            var sum = 0
+            mutating func execute(_ command: Command, in context: inout Context) { sum = command == .add ? sum + 1 : 0 }
+        }
+        var machine = try ServiceMachine(Newer())
+        let link = machine.schemaLink
+        let runtime = try #require(link as? ServiceRuntime<Newer>)
+        runtime.obey(SchemaRules(of: runtime.types.schema, under: try ServiceWires<Older>().schema))
+        let wire = try Wire<Newer.Command>()
+        let (add, clear) = ([4, 0, 0, 0] + wire.encode(.add), [4, 0, 0, 0] + wire.encode(.clear))
+        for (last, count) in [(add, 2), (clear, 3)] {
+            Array([add, add, last].joined()).withUnsafeBytes { payload in
+                let batch = CommandBatch(payload: payload, count: count, stride: 0, slot: 1, timestamp: 0, isOwn: false)
+                var replies = ReplyWriter(for: batch)
+                machine.apply(batch, replies: &replies)
+            }
+        }
+        #expect(machine.service.sum == 4)
+    }
+
     @Test func aStateWithAClassIsWrittenInOneStep() throws {
         final class Shared: WireRepresentable {
             var representation: [Int]
