@@ -55,6 +55,7 @@ public final class RemoteRegisters: Sendable {
         let strength: ReadStrength? = if case .read = action { .linearizable } else { nil }
         let call = Call(bytes, deadline: nil, strength: strength, isOfRegister: true, timeout: timeout)
         let reply = try await call.reply(from: thread).reply
+        extendLifetime(self)
         switch try? Self.replies.decode(reply) {
         case .done(let outcome): return outcome
         case .failed(let code, let message): throw TriremeError(TriremeError.Code(code), message)
