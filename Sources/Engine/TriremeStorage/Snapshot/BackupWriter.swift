@@ -12,6 +12,8 @@ package final class BackupWriter {
     private let encryptor: BackupEncryptor?
     /// Bytes of an encrypted backup that are written.
     private var encryptedBytes: UInt64 = 0
+    /// The bytes in the page cache whose write has not begun.
+    private var cachedBytes: Int = 0
 
     /// Writes a new file with these bytes, for a backup that has a format of its own.
     package static func write(_ parts: [[UInt8]], to path: String) throws(StorageError) {
@@ -86,6 +88,11 @@ package final class BackupWriter {
             guard written > 0 else { throw failure(errno) }
             done += written
         }
+        cachedBytes += done
+        guard place.stream == nil, cachedBytes >= 4 << 20 else { return }
+        // This starts the disk's writes, which would otherwise wait for the last byte. It also frees the pages that are written.
+        posix_fadvise(descriptor, 0, 0, POSIX_FADV_DONTNEED)
+        cachedBytes = 0
     }
     private func failure(_ error: Int32) -> StorageError {
         let isFull = error == ENOSPC || error == EDQUOT
