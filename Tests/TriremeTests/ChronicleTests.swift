@@ -231,6 +231,17 @@ private func wellReport() -> ReplicaReport {
         #expect(lines(wellReport()).map { $0.text.prefix(14) } == ["quorum: enough"])
     }
 
+    @Test mutating func noWaitingLineNamesASequencerThatHasFailed() {
+        var report: ReplicaReport = wellReport()
+        for change in 0..<6 {
+            report.sequencer = change % 3
+            _ = lines(report)
+        }
+        (report.sequencer, report.readiness) = (nil, .noSequencer)
+        let told: [LogLine] = lines(report) + lines(report, after: 1) + lines(report, after: 90)
+        #expect(told.map { $0.text.prefix(9) } == ["election:"])
+    }
+
     @Test mutating func aPassingSuspicionDoesNotAnnounceTheSequencerAgain() {
         _ = lines(wellReport())
         var report: ReplicaReport = wellReport()

@@ -128,13 +128,13 @@ private struct Paths {
         #expect(paths.sizes.mtuBytes == 1_500)
     }
 
-    @Test(arguments: [70, 160, 300]) func distantPathsAreFoundAndThenAskedRarely(roundTrip: UInt64) {
+    @Test(arguments: [70, 160, 300, 601]) func distantPathsAreFoundAndThenAskedRarely(roundTrip: UInt64) {
         var paths = Paths()
         (paths.roundTrip, paths.carried) = (roundTrip * 1_000_000, [1_500, 9_000])
-        paths.run(milliseconds: 800)
+        paths.run(milliseconds: 200 + 2 * Int(roundTrip))
         #expect(paths.sizes.mtuBytes == 1_500)
         paths.sizes.met(ReplicaID(2), boot: 8, now: paths.now)
-        paths.run(milliseconds: 3_000)
+        paths.run(milliseconds: 5_000)
         let before = paths.bytesSent
         paths.run(milliseconds: 10_000)
         #expect(paths.bytesSent - before < 20 * 2 * 11_000)

@@ -123,6 +123,7 @@ public struct Chronicle {
         }
         if let told = toldObstacle, told.obstacle == report.obstacle || now < told.at + Self.pauseNanoseconds { return }
         (toldObstacle, toldRound) = ((report.obstacle, now), nil)
+        end(.sequencer)
         say(.election, now, .warning("election: \(report.reason)"))
     }
 

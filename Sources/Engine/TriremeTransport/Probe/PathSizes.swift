@@ -71,6 +71,8 @@ public struct PathSizes: Sendable {
     /// The sum of the rounds' intervals. It does not rise while this process is paused.
     private var elapsed: UInt64 = 0
     private var missing: UInt16 = 0
+    /// The members whose last missing answer was only late. Their round trip outlasts a slow round, so fast ones would tell nothing.
+    private var late: UInt16 = 0
     /// When ``begin(now:)`` has something to do.
     public private(set) var deadline = UInt64.max
 
@@ -117,7 +119,7 @@ public struct PathSizes: Sendable {
                 silent |= 1 << UInt16(index)
             }
         }
-        if silent & ~missing != 0 { fastLeft = Self.fastRounds }
+        if silent & ~missing & ~late != 0 { fastLeft = Self.fastRounds }
         missing = silent
         round += 1
         let isFast = missing != 0 && fastLeft > 0
@@ -151,6 +153,9 @@ public struct PathSizes: Sendable {
         else { return }
         var known = peers[peer.index]
         known.passedAt.to = elapsed
+        if answer.round == known.awaited, case let bit = MemberSet(only: peer).bits {
+            late = late & ~bit | missing & bit
+        }
         // It was silent, and is back: perhaps over another path.
         if known.newest > 0, answer.round > known.newest + Self.lossesInRow { hurry(now: now) }
         known.arrived[size] = max(known.arrived[size], answer.round)
