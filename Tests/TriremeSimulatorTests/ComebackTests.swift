@@ -88,6 +88,32 @@ import TriremeSimulator
         #expect(cluster.sum(\.streamBytesSent) > 0 && cluster.counters(of: 2).snapshotsInstalled == 1)
     }
 
+    /// A chunk takes longer than the core waits for a batch.
+    @Test func aStreamOnAThinLinkIsNotLeftForASnapshot() throws {
+        let cluster = try cluster(
+            megabits: [1_000, 1_000, 3], queueBytes: 30_000, logMebibytes: 64, stateBytes: 4_000_000)
+        cutOff(2, of: cluster, seconds: 0.5)
+        cluster.submit(at: [0], batches: 150, payloadBytes: 4_000)
+        cutOff(2, of: cluster, seconds: 1)
+        #expect(cluster.run(seconds: 15) { cluster.areStatesEqual })
+        #expect(cluster.sum(\.snapshotBytesSent) == 0)
+    }
+
+    @Test func aMemberThatFollowsAStreamSaysThatItIsBehind() throws {
+        let cluster = try SwitchedCluster(
+            PacketSwitch(megabits: [1_000, 1_000, 12], queueBytes: 200_000), logMebibytes: 64
+        ) {
+            ($0.core.sequencerPolicy, $0.refuseAfterNanoseconds) = (.among(MemberSet([0, 1])), 500_000_000)
+        }
+        cluster.run(seconds: 1)
+        cutOff(2, of: cluster, seconds: 0.5)
+        cluster.submit(at: [0], batches: 500, payloadBytes: 20_000)
+        cutOff(2, of: cluster, seconds: 1)
+        cluster.submit(at: [2], batches: 1, payloadBytes: 8)
+        cluster.run(seconds: 2)
+        #expect(cluster.report(of: 2).readiness == .behind)
+    }
+
     @Test func aMemberCatchesUpOnALinkThatTheLoadNearlyFills() throws {
         let cluster = try cluster(megabits: [1_000, 1_000, 50], logMebibytes: 128)
         cluster.offer(at: 0, commandsPerSecond: 100, bytes: 40_000)

@@ -69,8 +69,8 @@ struct CatchUpDonor {
                 slot: pull.slot, executedSlot: executedSlot, generation: pull.number.generation, now: now)
             if rest > 0 {
                 tally.note(
-                    "catch-up: replica \(member) falls behind again after each snapshot, so writes do not wait for it during the next "
-                        + "\(rest / 1_000_000_000 + 1) s; its disk or its state machine is too slow for the load: repair that, and restart it"
+                    "catch-up: replica \(member) falls behind again after each snapshot, so this replica slows no writes for it during the next "
+                        + "\(rest / 1_000_000_000 + 1) s; its link, its disk or its state machine is too slow for the load: repair that, and restart it"
                 )
             }
         }

@@ -211,14 +211,15 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if loss.isStopped { return .damaged }
         if !core.recalling.isProven, core.membership.isLatest { return .recalling }
         if states.isRefusing { return states.resync.donors == nil ? .diverged : .needsSnapshot }
-        if let standstill { return Readiness(standstill) }
+        // A replica that catches up sees no new slot decided, so it may suspect a sound sequencer.
+        let followsStream = transfer.receiver.inbox.stream != 0 && Lag.isFar(core)
+        if let standstill { return standstill == .undecided && followsStream ? .behind : Readiness(standstill) }
         if !hearsQuorum { return .noQuorum }
         if progress.diskIsFull { return .diskFull }
         if snapshots.failures.isFailing, log.device.isDurable, logRunsShort { return .snapshotFails }
         if core.isStranded || (transfer.fetcher.isActive && transfer.fetcher.copyAbove == nil) { return .needsSnapshot }
         if !core.membership.isLatest { return .behind }
-        // A replica that follows a stream sees no new slot decided, so it may suspect a sound sequencer.
-        if !knowsSequencer { return transfer.receiver.replacesRequests ? .behind : .noSequencer }
+        if !knowsSequencer { return followsStream ? .behind : .noSequencer }
         if reporting.wasTargetLate || now - min(now, reporting.targetMetAt) > lagNanoseconds { return .behind }
         return expectsReadmission ? .readmitting : .ready
     }

@@ -42,7 +42,8 @@ struct LogPace {
         if core.reports.limitsRelease { release(store: store, core: &core) }
         guard writes.isBinding(now: now) else { return }
         let line = advice.noteSlowedWrites(
-            stateBytes: blocks * UInt64(log.snapshotBlockBytes), wantedBytes: writes.bytesWanted(blocks: blocks),
+            stateBytes: max(log.snapshotDescription?.lengthBytes ?? 0, log.writtenSnapshot.description.lengthBytes),
+            wantedBytes: writes.bytesWanted(blocks: blocks),
             in: log.geometry)
         if let line { tally.note(line) }
     }

@@ -22,7 +22,7 @@ package struct LogSizeAdvice {
         let segment = UInt64(log.segmentBytes)
         let forLoad = max(UInt64(log.segments) * segment, wantedBytes) + segment
         return remedy(bytes: max(forLoad, 3 * stateBytes), log).map {
-            "log: clients wait a little for each command, since the log is small for a state of \(stateBytes >> 20) MiB under this load; \($0)"
+            "log: clients wait a little for each command, since the log is small for this state under this load; \($0)"
         }
     }
 

@@ -51,6 +51,8 @@ struct SnapshotFetcher: ~Copyable {
     private var disk: DiskShare
     /// How many snapshots the donors replaced by newer ones before they were here, since this replica last caught up.
     private var replaced = 0
+    /// The last donor that was left after it had given whole blocks.
+    private var leftDonor: ReplicaID?
     private var readAt: UInt64 = 0
     /// A later snapshot lacks commands that were executed here. It is of another history, and must not replace this one.
     private(set) var foreignSlot: UInt64?
@@ -149,7 +151,7 @@ struct SnapshotFetcher: ~Copyable {
         since = stranded
         guard now >= stranded + Self.patienceNanoseconds else { return }
         since = nil
-        search = DonorSearch()
+        (search, leftDonor) = (DonorSearch(), nil)
         isOptional = !isNeeded(core)
         beginAsking(now, &core)
     }
@@ -190,6 +192,7 @@ struct SnapshotFetcher: ~Copyable {
     private mutating func askAnother<Device: StorageDevice & ~Copyable>(
         _ now: UInt64, _ core: inout ReplicaCore, _ log: inout Log<Device>
     ) {
+        if log.snapshotBlocks.taken > 0 { leftDonor = donor }
         search.shun(donor)
         end(&log)
         beginAsking(now, &core)
@@ -231,6 +234,11 @@ struct SnapshotFetcher: ~Copyable {
             if isOptional, offer.lengthBytes > shortcut.wish?.bytes ?? 0 {
                 shortcut.decline(bytes: offer.lengthBytes)
                 return nil
+            }
+            if let left = leftDonor.take(), offer.name != file.name {
+                notices.add(
+                    "catch-up: the transfer begins again from member \(member), since the snapshot of member \(left) came too slowly, or not whole; check that member's disk and this replica's link"
+                )
             }
             return begin(offer, from: member, now, &core, &log)
         case .pulling where member == donor && offer.name != file.name: startOver(now, &core, &log, &notices)
