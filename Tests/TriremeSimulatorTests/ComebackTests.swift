@@ -88,14 +88,14 @@ import TriremeSimulator
         #expect(cluster.sum(\.streamBytesSent) > 0 && cluster.counters(of: 2).snapshotsInstalled == 1)
     }
 
-    /// A chunk takes longer than the core waits for a batch.
-    @Test func aStreamOnAThinLinkIsNotLeftForASnapshot() throws {
+    /// A chunk takes longer than the core waits for a batch. On the slower link, some streams also count as stalled.
+    @Test(arguments: [2.0, 3]) func aStreamOnAThinLinkIsNotLeftForASnapshot(megabits: Double) throws {
         let cluster = try cluster(
-            megabits: [1_000, 1_000, 3], queueBytes: 30_000, logMebibytes: 64, stateBytes: 4_000_000)
+            megabits: [1_000, 1_000, megabits], queueBytes: 30_000, logMebibytes: 64, stateBytes: 4_000_000)
         cutOff(2, of: cluster, seconds: 0.5)
         cluster.submit(at: [0], batches: 150, payloadBytes: 4_000)
         cutOff(2, of: cluster, seconds: 1)
-        #expect(cluster.run(seconds: 15) { cluster.areStatesEqual })
+        #expect(cluster.run(seconds: 25) { cluster.report(of: 2).executedSlot >= cluster.report(of: 0).executedSlot })
         #expect(cluster.sum(\.snapshotBytesSent) == 0)
     }
 

@@ -57,7 +57,8 @@ struct CatchUpDonor {
     var isActive: Bool { !served.isEmpty }
 
     mutating func take(
-        _ pull: CatchUpPull, from member: ReplicaID, core: borrowing ReplicaCore, now: UInt64, tally: inout Tally
+        _ pull: CatchUpPull, from member: ReplicaID, core: borrowing ReplicaCore, packets: PacketTransport?,
+        now: UInt64, tally: inout Tally
     ) {
         let recipient = recipients[member.index] ?? Recipient(pull)
         guard recipient.pull.number <= pull.number else { return }
@@ -74,6 +75,7 @@ struct CatchUpDonor {
                 )
             }
         }
+        let endsStream = recipient.pull.stream != 0 && recipient.pull.stream != pull.stream
         (recipients[member.index], recipient.pull, recipient.pulledAt) = (recipient, pull, now)
         served.insert(member)
         if !pull.isLast { recipient.wasStreaming = pull.stream != 0 }
@@ -82,7 +84,13 @@ struct CatchUpDonor {
         }
         pulls += 1
         // No snapshot has a slot so high, so no piece of one has this tag.
-        let tag = SnapshotName(origin: me, generation: generation, slot: Limits.slotMaximum + pulls).tag
+        // The tags of one slot often collide between members, so each member has slots of its own.
+        let slot = Limits.slotMaximum + pulls * UInt64(Limits.members) + UInt64(me.index)
+        let tag = SnapshotName(origin: me, generation: generation, slot: slot).tag
+        // On a slow link, the chunks of a closed stream would hold up the next one until that counts as stalled too.
+        if endsStream, pull.snapshotBytesLeft == 0, recipient.sender?.isIdle == false {
+            packets?.discardBacklog(of: member)
+        }
         recipient.sender?.take(pull, tag: tag, founders: core.configuration.members)
     }
 

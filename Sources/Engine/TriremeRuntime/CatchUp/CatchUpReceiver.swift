@@ -31,7 +31,8 @@ struct CatchUpReceiver: ~Copyable {
     private var replayedBytes: UInt64 = 0
     /// When execution last got on or had work, and how far it and the stream had come.
     private var progress: (at: UInt64, slot: UInt64, offset: UInt64) = (0, 0, 0)
-    private var openedAt: UInt64 = 0
+    /// The slot at which the last streams have stalled, and how many of them.
+    private var stalls: (slot: UInt64, count: Int) = (0, 0)
     /// When execution last got on, or waited for the stream.
     private var flowedAt: UInt64 = 0
     /// Whether this replica is about as far as its donor, and since when that has been so, or not so.
@@ -87,26 +88,20 @@ struct CatchUpReceiver: ~Copyable {
                 && (replacesRequests || Lag.isFar(core))
                 && now >= nearness.since + Self.skipAfterNanoseconds
                     + min(4 * core.timeouts.roundTrip(to: donor), 2 * Self.skipAfterNanoseconds)
-            if isTrickling(from: donor, now, core, network.packets) { core.note(.decidedBatchArrived) }
+            if need == .order, isTrickling(now, core, network.packets) { core.note(.decidedBatchArrived) }
             pull(from: donor, isNews: donor != former || inbox.stream != formerStream, fetcher, now, core, &network)
         }
         core.note(.followsStream(replacesRequests))
         core.note(.skipsNewBatches(skipsNewBatches))
     }
 
-    private static func timeout(of donor: ReplicaID, _ core: borrowing ReplicaCore) -> UInt64 {
-        core.timeouts.stuck / 4 + 3 * core.timeouts.roundTrip(to: donor)
-    }
-
-    /// On a slow link a chunk takes longer than the core waits for a batch, and a snapshot would come no faster. A stream's first packets
-    /// prove nothing, since each new stream may break off at the same batch.
-    private func isTrickling(
-        from donor: ReplicaID, _ now: UInt64, _ core: borrowing ReplicaCore, _ packets: PacketTransport?
-    ) -> Bool {
-        guard inbox.stream != 0, let arrivedAt = packets?.lastFragment(of: ReplicaID(Limits.snapshotLane)).at else {
+    /// On a slow link a chunk takes longer than the core waits for a batch, and a snapshot would come no faster. But each new stream may
+    /// break off at the same batch, so packets prove nothing after the second stall.
+    private func isTrickling(_ now: UInt64, _ core: borrowing ReplicaCore, _ packets: PacketTransport?) -> Bool {
+        guard inbox.stream != 0, stalls.slot != core.executor.slot || stalls.count < 2, let packets else {
             return false
         }
-        return arrivedAt > openedAt + Self.timeout(of: donor, core) && now < arrivedAt + Self.pullNanoseconds
+        return now < packets.lastFragment(of: ReplicaID(Limits.snapshotLane)).at + Self.pullNanoseconds
     }
 
     private mutating func note(isNear: Bool, _ now: UInt64) {
@@ -130,7 +125,7 @@ struct CatchUpReceiver: ~Copyable {
         guard donor != nil else { return }
         // Pulls have the same counter, so no two streams of this replica have one name.
         inbox.open(stream: UInt64(number.generation.counter) << 40 &+ number.counter &+ 1)
-        (progress, flowedAt, openedAt) = ((now, core.executor.slot, 0), now, now)
+        (progress, flowedAt) = ((now, core.executor.slot, 0), now)
         note(isNear: false, now)
     }
 
@@ -155,7 +150,7 @@ struct CatchUpReceiver: ~Copyable {
         {
             progress = (now, core.executor.slot, inbox.window.lowerBound)
         }
-        let timeout = Self.timeout(of: donor, core)
+        let timeout = core.timeouts.stuck / 4 + 3 * roundTrip
         // On a slow or lossy link a chunk takes longer. Without receipts, nothing repairs a gap.
         let isArriving = packets.map { now < $0.lastPacketAt(from: donor) + timeout } ?? false
         let allowed =
@@ -163,6 +158,7 @@ struct CatchUpReceiver: ~Copyable {
             ? (inbox.hasGap ? 3 : 8) * timeout
             : packets == nil && inbox.hasGap ? 2 * core.timeouts.retry(donor) : timeout
         guard now >= progress.at + allowed || !core.membership.others.contains(donor) else { return true }
+        stalls = (core.executor.slot, stalls.slot == core.executor.slot ? stalls.count + 1 : 1)
         // A stream that has brought something may only have lost a chunk, so the same donor opens the next one at once.
         if inbox.window.lowerBound == 0 || !inbox.hasGap {
             failed.insert(donor)

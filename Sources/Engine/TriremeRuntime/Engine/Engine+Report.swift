@@ -212,7 +212,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if !core.recalling.isProven, core.membership.isLatest { return .recalling }
         if states.isRefusing { return states.resync.donors == nil ? .diverged : .needsSnapshot }
         // A replica that catches up sees no new slot decided, so it may suspect a sound sequencer.
-        let followsStream = transfer.receiver.inbox.stream != 0 && Lag.isFar(core)
+        let followsStream = transfer.receiver.replacesRequests || transfer.receiver.inbox.stream != 0 && Lag.isFar(core)
         if let standstill { return standstill == .undecided && followsStream ? .behind : Readiness(standstill) }
         if !hearsQuorum { return .noQuorum }
         if progress.diskIsFull { return .diskFull }

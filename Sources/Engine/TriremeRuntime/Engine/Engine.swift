@@ -238,7 +238,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
             case .catchUpPull:
                 guard let pull = CatchUpPull.decode(body, founders: settings.core.members) else { return }
                 rounds.isWanted = true
-                transfer.donor.take(pull, from: from, core: core, now: now, tally: &tally)
+                transfer.donor.take(pull, from: from, core: core, packets: network.packets, now: now, tally: &tally)
             case .catchUpPace: if let pace = CatchUpPace.decode(body) { brake.take(pace, now: now) }
             case .feedPull, .feedPiece:
                 rounds.isWanted = true

@@ -237,7 +237,7 @@ struct SnapshotFetcher: ~Copyable {
             }
             if let left = leftDonor.take(), offer.name != file.name {
                 notices.add(
-                    "catch-up: the transfer begins again from member \(member), since the snapshot of member \(left) came too slowly, or not whole; check that member's disk and this replica's link"
+                    "catch-up: the transfer begins again from member \(member), since the snapshot of member \(left) came too slowly, or not whole; if that member still runs, check its disk and this replica's link"
                 )
             }
             return begin(offer, from: member, now, &core, &log)
