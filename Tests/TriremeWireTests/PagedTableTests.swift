@@ -97,6 +97,43 @@ private struct Watched: WireRepresentable {
         }
     }
 
+    /// A table that comes in pieces sizes its index for spread keys, whatever keys come.
+    @Test(arguments: Keys.allCases) func itLoadsInPieces(with kind: Keys) throws {
+        var dice = Seeded(state: 1)
+        let keys = Set(keys(kind, &dice) + (kind == .spread ? Array(0..<70_000) : []))
+        let table = LargeDictionary(uniqueKeysWithValues: keys.map { ($0, UInt8(truncatingIfNeeded: $0)) })
+        let (loader, bytes) = (StateLoader(try Wire<LargeDictionary<UInt128, UInt8>>()), try snapshot(of: table))
+        var (start, end, loaded) = (0, 0, LargeDictionary<UInt128, UInt8>?.none)
+        while end < bytes.count {
+            end = min(end + 8_000, bytes.count)
+            var reader = SnapshotReader(Array(bytes[start..<end]))
+            loaded = try loader.take(from: &reader, isLast: end == bytes.count)
+            start = end - reader.leftBytes
+        }
+        var restored = try #require(loaded)
+        let order = Array(table.keys)
+        #expect(Array(restored.keys) == order && keys.allSatisfy { restored[$0] == table[$0] })
+        for key in order.dropFirst(200) { restored[key] = nil }
+        #expect(Array(restored.keys) == Array(order.prefix(200)))
+    }
+
+    /// Few entries fill a page here, so the directory soon gets its second level.
+    @Test func copiesAndDigestsOutliveTheDirectorysLevels() throws {
+        typealias Wide = (InlineArray<127, Int>, Int)
+        var (table, model) = (LargeDictionary<Int, Wide>(), [Int: Wide]())
+        var copies: [(LargeDictionary<Int, Wide>, UInt64)] = []
+        for (step, key) in (Array(0..<4_500) + Array(0..<4_400)).enumerated() {
+            let value: Wide? = step < 4_500 ? (.init(repeating: 0), key) : nil
+            (table[key], model[key]) = (value, value)
+            guard step % 1_100 == 600 else { continue }
+            copies.append((table, try Wire().digest(of: model)))
+            #expect(try Wire().digest(of: table) == copies.last?.1)
+        }
+        for (table, digest) in copies {
+            #expect(try Wire().digest(of: table) == digest && table.allSatisfy { $0.key == $0.value.1 })
+        }
+    }
+
     @Test func theUsualKeysHashAsTheirDigestsDo() throws {
         func check<Key: Hashable>(_ keys: Key...) throws {
             for key in keys { #expect(try HashOrder.rank(of: key) == Wire().digest(of: key)) }
@@ -110,7 +147,6 @@ private struct Watched: WireRepresentable {
         try check("", "a text of more than eight bytes", "caf\u{E9}")
     }
 
-    /// Its directory grows a second level, and loses it again.
     @Test func rowsWithFewWideOrSetFieldsHaveTheDigestOfADictionary() throws {
         struct Amounts { var rare: UInt64, wide: Int128 }
         var entries: [(Int, Amounts)] = (0..<2_000).map { ($0, Amounts(rare: 0, wide: 0)) }
@@ -120,13 +156,14 @@ private struct Watched: WireRepresentable {
                 == Wire().digest(of: Dictionary(uniqueKeysWithValues: entries)))
     }
 
+    /// Its directory grows a second level, and loses it again.
     @Test func removalsReleaseTheirValues() {
         final class Box {}
-        var table = LargeDictionary(uniqueKeysWithValues: (0..<9_000).map { ($0, Box()) })
-        weak let (removed, kept) = (table[8], table[8_999])
-        for key in 0..<8_400 { table[key] = nil }
-        #expect(removed == nil && kept != nil && table.keys.sorted() == Array(8_400..<9_000))
-        table[8_999] = nil
+        var table = LargeDictionary(uniqueKeysWithValues: (0..<17_000).map { ($0, Box()) })
+        weak let (removed, kept) = (table[8], table[16_999])
+        for key in 0..<16_400 { table[key] = nil }
+        #expect(removed == nil && kept != nil && table.keys.sorted() == Array(16_400..<17_000))
+        table[16_999] = nil
         #expect(kept == nil)
     }
 

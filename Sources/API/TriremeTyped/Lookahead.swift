@@ -12,14 +12,18 @@ import TriremeWire
     /// One bit for each place of the memory that holds a command.
     @usableFromInline @exclusivity(unchecked) var held: UInt32 = 0
     @usableFromInline @exclusivity(unchecked) var queue: PrefetchQueue = PrefetchQueue()
+    /// Takes the place of the service's hook, if that is the default one.
+    @usableFromInline let predictor: KeyPredictor?
 
-    init(_ wire: Wire<Service.Command>) {
-        self.wire = wire
+    init(_ wires: ServiceWires<Service>) {
+        (wire, predictor) = (wires.command, KeyPredictor(wires.command, wires.state))
         memory = .allocate(byteCount: Self.commands * Wire<Service.Command>.roomBytes, alignment: 16)
     }
     deinit { memory.deallocate() }
 
-    @inlinable @inline(__always) var pays: Bool { !queue.isDeclined || _isPOD(Service.Command.self) && !wire.isBitwise }
+    @inlinable @inline(__always) var pays: Bool {
+        !queue.isDeclined || predictor != nil || _isPOD(Service.Command.self) && !wire.isBitwise
+    }
 
     @inlinable @inline(__always) func room(_ place: Int) -> UnsafeMutablePointer<Service.Command> {
         (memory + place &* Wire<Service.Command>.roomBytes).assumingMemoryBound(to: Service.Command.self)
@@ -39,13 +43,23 @@ import TriremeWire
 
     /// - Parameter service: it does not change. The compiler would copy a borrowed one for each call.
     @inlinable @inline(__always) func prefetch(for service: inout Service) {
-        guard !queue.isDeclined else { return }
+        guard !queue.isDeclined else { return withUnsafeMutablePointer(to: &service) { predict(for: $0) } }
         withUnsafeMutablePointer(to: &queue) { queue in
             for place in 0..<Self.commands where held & 1 &<< place != 0 {
                 service.prefetch(room(place).pointee, with: Prefetcher(queue))
             }
             queue.pointee.run()
         }
+    }
+
+    @inlinable @inline(__always) func predict(for service: UnsafeRawPointer) {
+        guard let predictor, held != 0 else { return }
+        predictor.beginRound(with: room(held.trailingZeroBitCount), for: service)
+        guard predictor.predicts else { return }
+        for place in 0..<Self.commands where held & 1 &<< place != 0 {
+            predictor.prefetch(room(place), for: service, in: &queue)
+        }
+        queue.run()
     }
 
     /// Returns whether the place has a command, which the caller then has to move out.

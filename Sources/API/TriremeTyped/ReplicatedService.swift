@@ -49,7 +49,10 @@ public protocol ReplicatedService: SendableMetatype {
     /// }
     /// ```
     ///
-    /// It is optional, and changes no result. Trireme calls it at most once for a command, also for one that it then refuses.
+    /// Without it, Trireme learns which fields of a command are keys of the service's `LargeDictionary`s, and prefetches those. So write it
+    /// only for keys that the service computes or finds in an array, and for sorted or nested tables.
+    ///
+    /// It changes no result. Trireme calls it at most once for a command, also for one that it then refuses.
     func prefetch(_ command: Command, with prefetcher: Prefetcher)
 
     /// Tells that a session has ended. None of its commands follows. Every partition hears of every session.
@@ -96,7 +99,7 @@ extension ReplicatedService {
     /// Only a ``TimedService`` has timers.
     @_documentation(visibility: internal)
     public mutating func deliver(timer: UInt64, in context: inout Context) {}
-    /// Prefetches nothing.
+    /// Leaves it to Trireme to find the keys.
     @inlinable public func prefetch(_ command: Command, with prefetcher: Prefetcher) { prefetcher.decline() }
     /// Ignores the end of the session.
     public mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, in context: inout Context) {

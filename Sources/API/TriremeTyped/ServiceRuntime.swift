@@ -33,7 +33,7 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
 
     init(_ wires: ServiceWires<Service>, initialDigest: UInt64, signal: ShardSignal?) {
         (self.wires, participant) = (wires, TypedParticipant(Service.self, signal: signal))
-        (self.initialDigest, lookahead) = (initialDigest, Lookahead(wires.command))
+        (self.initialDigest, lookahead) = (initialDigest, Lookahead(wires))
     }
 
     package func obey(_ rules: SchemaRules?) {

@@ -27,7 +27,10 @@ extension ServiceContext where Service: TimedService {
 
     /// Sets a timer that is due so long after ``now``. Any duration is safe, also one that a client has chosen.
     @inlinable public mutating func schedule(_ timer: UInt64, after delay: Duration) {
-        let microseconds = max(0, delay.attoseconds / 1_000_000_000_000)
+        // A division of 128 bits is a slow call, and a delay of up to 18 s needs none.
+        let microseconds =
+            UInt64(exactly: delay.attoseconds).map { Int128($0 / 1_000_000_000_000) }
+            ?? max(0, delay.attoseconds / 1_000_000_000_000)
         schedule(timer, at: UInt64(clamping: Int128(now) + microseconds))
     }
 

@@ -65,7 +65,10 @@ struct RisingTimers: Sendable {
         var index: Int = slots.count - length
         while length > 1 {
             let half: Int = length / 2
-            index &+= half & (0 &- (slots[index &+ half].id <= id ? 1 : 0))
+            // The sign bit is the borrow of id - other. A comparison would become a branch, which the CPU mispredicts half of the time.
+            let other: UInt64 = slots[index &+ half].id
+            let borrow: UInt64 = ~id & other | ~(id ^ other) & (id &- other)
+            index &+= half & ~(Int(truncatingIfNeeded: borrow) >> 63)
             length &-= half
         }
         return slots[index].id == id && slots[index].time != Self.removed ? index : nil

@@ -4,6 +4,7 @@ import Synchronization
 import Testing
 import Trireme
 import TriremeClient
+import TriremeWire
 
 /// Stops a thread that writes a copy, when it comes here.
 private struct Gate: WireRepresentable, Sendable {
@@ -132,6 +133,27 @@ private struct Memos<Entries: Table>: PartitionedService, TimedService, Sendable
             #expect(calls.filter { $0.hasSuffix(" \(key)") }.map(\.first) == ["p", "e"])
             #expect(machine.service.counts[key] == 1)
         }
+    }
+
+    @Test func aServiceWithoutAHookKeepsItsResultsWhileItsKeysAreLearned() throws {
+        struct Counts: ReplicatedService {
+            var counts: LargeDictionary<Int, Int>
+            mutating func execute(_ key: Int, in context: inout Context) {
+                if key < 0 { counts.removeAll() } else { counts[key, default: 0] += 1 }
+            }
+        }
+        var model = Dictionary(uniqueKeysWithValues: (0..<KeyPredictor.leastEntries).map { ($0, 0) })
+        var machine = try ServiceMachine(Counts(counts: LargeDictionary(uniqueKeysWithValues: model.map { ($0, $1) })))
+        var copies = [(machine.service.counts, model)]
+        for round in 0..<6 {
+            let keys = (0..<500).map { $0 == 250 && round == 4 ? -1 : ($0 + 400 * round) * 37 }
+            let batch = CommandBatch(try [[1]] + keys.map { try Wire().encode($0) })
+            var replies = ReplyWriter(for: batch)
+            machine.apply(batch, replies: &replies)
+            for key in keys { if key < 0 { model = [:] } else { model[key, default: 0] += 1 } }
+            copies.append((machine.service.counts, model))
+        }
+        for (table, model) in copies { #expect(try Wire().digest(of: table) == Wire().digest(of: model)) }
     }
 
     @Test func commandsThatAreDecodedAheadGiveTheirEventsInOrder() throws {

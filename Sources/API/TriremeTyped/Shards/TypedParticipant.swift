@@ -84,6 +84,7 @@ import TriremeWire
 
     /// Returns whether the item waits for locks or frozen ranges.
     func postpones(_ item: WaitingWork.Item, of service: some ReplicatedService) -> Bool {
+        guard transactionsVersion != nil else { return false }
         guard core.holdsKeys, let service = service as? any TransactionalService else { return false }
         return waiting.holds(item, of: service, core)
     }

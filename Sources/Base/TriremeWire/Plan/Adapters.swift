@@ -16,6 +16,8 @@ class Adapter {
     func drain(_ value: UnsafeMutableRawPointer, _ body: Visit) -> Bool { visit(value, body) }
     /// A large table's entries as they are stored. `nil` for other values, and where ``visit(_:_:)`` gives other keys than are stored.
     func rows(of value: UnsafeRawPointer) -> TableRows? { nil }
+    /// For ``KeyPredictor``: where a table in ``HashOrder`` keeps its pages. `nil` for other values, and for keys that may be slow to hash.
+    var pagedLayout: (ownerOffset: Int, geometry: EntryPages.Geometry)? { nil }
     /// Empties a large table.
     func removeAll(_ value: UnsafeMutableRawPointer) {}
     /// Makes a collection that ``add(_:_:count:to:)`` fills.

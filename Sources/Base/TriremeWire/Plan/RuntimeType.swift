@@ -2,7 +2,7 @@
 // The sources are include/swift/ABI/Metadata.h, ValueWitness.def and RemoteInspection/Records.h in the Swift repository.
 
 /// The runtime's metadata of one type.
-struct RuntimeType {
+struct RuntimeType: Equatable {
     enum Kind { case structure, enumeration, optional, tuple, reference, function, existential, other }
 
     /// A stored property, an element of a tuple, or a case of an enum.
@@ -18,6 +18,8 @@ struct RuntimeType {
 
     private let metadata: UnsafeRawPointer
     private let witnesses: UnsafeRawPointer
+
+    var type: Any.Type { unsafeBitCast(metadata, to: Any.Type.self) }
 
     init(_ type: Any.Type) {
         metadata = unsafeBitCast(type, to: UnsafeRawPointer.self)
@@ -102,14 +104,14 @@ struct RuntimeType {
     /// The name of a struct, an enum or a class that is not the standard library's; otherwise empty.
     var ownName: String {
         guard kind == .reference || (kind == .structure || kind == .enumeration) && module != "Swift" else { return "" }
-        return "\(unsafeBitCast(metadata, to: Any.Type.self))"
+        return "\(type)"
     }
 
     /// The name of the type that declares this one in its body or in an extension, if any does.
     var parentName: String? {
         // Without modules and private contexts, and with the arguments of a generic parent.
         var (parts, word, depth) = ([""], "", 0)
-        for letter in String(reflecting: unsafeBitCast(metadata, to: Any.Type.self)).replacing(
+        for letter in String(reflecting: type).replacing(
             /\((unknown context at |extension in )[^)]*\)[.:]/, with: "")
         {
             if letter == "." {

@@ -63,6 +63,11 @@ import CTriremeMemory
         return page.elements(Entry.self) + geometry.place(of: number)
     }
 
+    /// Gives the tag the number of the entry that the caller appends next. Returns false if another key has the tag, or no number is left.
+    @inlinable @inline(__always) mutating func reserveEntry(for tag: UInt32) -> Bool {
+        count < Self.inTree && index.insert(UInt32(truncatingIfNeeded: count), for: tag) == nil
+    }
+
     /// The last page, with room for at least one more entry. The caller raises its count, and ``count``.
     @inlinable @inline(__always) mutating func openPage<Entry>(of _: Entry.Type) -> RawRow {
         let geometry = Geometry(of: Entry.self)
@@ -75,6 +80,8 @@ import CTriremeMemory
         (page.elements(Entry.self) + page.count).initialize(to: entry)
         page.count &+= 1
         count &+= 1
+        // A store that misses the cache holds up all later ones.
+        Geometry(of: Entry.self).prefetch(count &+ 1, in: page)
     }
 
     /// Moves the last entry into the place of one that is no longer initialized. Returns it, unless that place was the last.
@@ -123,9 +130,9 @@ import CTriremeMemory
             count &+= numbers[count] < EntryPages.inTree ? 1 : 0
         }
         let (directory, geometry) = (pages.directory.reader, geometry)
-        for index in 0..<count {
-            geometry.prefetch(Int(numbers[index]), in: directory[Int(numbers[index]) &>> geometry.shift])
-        }
+        var rows = InlineArray<64, RawRow?>(repeating: nil)
+        for index in 0..<count { rows[index] = directory[Int(numbers[index]) &>> geometry.shift] }
+        for index in 0..<count { geometry.prefetch(Int(numbers[index]), in: rows[index].unsafelyUnwrapped) }
         (prefetched, burst) = (count, min(2 * burst, Self.burstSlots.upperBound))
     }
 }

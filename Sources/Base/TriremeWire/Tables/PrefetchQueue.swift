@@ -17,7 +17,7 @@
     }
 
     private let lookups: UnsafeMutablePointer<Lookup> = .allocate(capacity: PrefetchQueue.capacity)
-    private var count: Int = 0
+    package private(set) var count: Int = 0
     /// Keeps the tables of the lookups alive and unchanged, since a hook may also name a temporary table.
     private var owners: [AnyObject] = []
     @usableFromInline package var isDeclined: Bool = false

@@ -43,7 +43,7 @@ import CTriremeMemory
     @inlinable @inline(__always) var digestEpoch: UnsafeMutablePointer<UInt32> {
         (address + Self.headerOffset + 4).assumingMemoryBound(to: UInt32.self)
     }
-    private var digestSum: UnsafeMutablePointer<UInt64> {
+    @inlinable @inline(__always) var digestSum: UnsafeMutablePointer<UInt64> {
         (address + Self.headerOffset + 8).assumingMemoryBound(to: UInt64.self)
     }
 

@@ -48,6 +48,11 @@ private final class TableAdapter<Order: KeyOrder, Value>: Adapter {
         return rows
     }
 
+    override var pagedLayout: (ownerOffset: Int, geometry: EntryPages.Geometry)? {
+        guard Order.isByHash, _isPOD(Order.Key.self) || Order.Key.self == String.self else { return nil }
+        return MemoryLayout<Table>.offset(of: \.store.box).map { ($0, Store.geometry) }
+    }
+
     override func removeAll(_ value: UnsafeMutableRawPointer) {
         value.assumingMemoryBound(to: Table.self).pointee.removeAll()
     }
@@ -89,7 +94,7 @@ private final class TableAdapter<Order: KeyOrder, Value>: Adapter {
     }
 
     override func makeEmpty(at target: UnsafeMutableRawPointer, capacity: Int) {
-        target.initializeMemory(as: Table.self, to: Table())
+        target.initializeMemory(as: Table.self, to: Table()).pointee.store.prepareToLoad(capacity)
     }
 
     override func add(

@@ -54,9 +54,10 @@ import Glibc
     }
 
     @inlinable @inline(__always) func place(of probe: Probe) -> Place {
-        guard let pages else { return .tree }
+        guard Order.isByHash, let owner = box.map(RawRow.init) else { return .tree }
+        let (pages, tag) = (owner.elements(EntryPages.self), Self.tag(of: probe.rank))
         let (index, directory) = (pages.pointee.index.reader, pages.pointee.directory.reader)
-        let tag = Self.tag(of: probe.rank)
+        LookupTrace(in: owner).note(tag)
         guard case (let leaf?, let homes, let shift) = index.leaf(for: tag) else { return .nowhere }
         guard let number = TagIndex.value(for: tag, in: leaf, shift: shift, homes: homes) else {
             // An insertion often follows.
@@ -117,10 +118,7 @@ import Glibc
             return
         }
         let (pages, tag) = (ownPages(), Self.tag(of: probe.rank))
-        guard pages.pointee.index[tag] == nil, pages.pointee.count < EntryPages.inTree else {
-            return insertIntoTree(value, at: probe)
-        }
-        pages.pointee.index.insert(UInt32(truncatingIfNeeded: pages.pointee.count), for: tag)
+        guard pages.pointee.reserveEntry(for: tag) else { return insertIntoTree(value, at: probe) }
         pages.pointee.append(Entry(probe.key, value))
     }
 
@@ -128,9 +126,7 @@ import Glibc
     @inlinable @inline(never) mutating func insertIntoTree(_ value: consuming Value, at probe: Probe) {
         let (pages, tag) = (ownPages(), Self.tag(of: probe.rank))
         tree.insert(value, at: probe)
-        guard let held = pages.pointee.index[tag] else {
-            return pages.pointee.index.insert(EntryPages.inTree + 1, for: tag)
-        }
+        guard let held = pages.pointee.index.insert(EntryPages.inTree + 1, for: tag) else { return }
         pages.pointee.index.replace(with: max(held, EntryPages.inTree + 1) + 1, for: tag)
         guard held < EntryPages.inTree else { return }
         let other = pages.pointee.own(Int(held), as: Entry.self).move()
@@ -177,6 +173,13 @@ import Glibc
 
     // MARK: Loading
 
+    /// For an empty store that ``load(_:_:count:)`` will give so many entries. Its index then need not grow step by step.
+    mutating func prepareToLoad(_ count: Int) {
+        guard Order.isByHash, count > Self.changeover.upperBound else { return }
+        rearrange(withPages: true)
+        ownPages().pointee.index.expectedCount = count
+    }
+
     /// Moves entries into a store that has no copy. Returns those whose keys it has already.
     ///
     /// No caller's types are known here, so each generic call looks them up. The usual entry therefore needs none.
@@ -191,11 +194,10 @@ import Glibc
         let tags = (0..<added).map { UInt32(KeyHash.of(keys + $0, plan) >> 32) }
         guard let valueOffset = MemoryLayout<Entry>.offset(of: \.value) else { preconditionFailure() }
         var (page, doubles) = (RawRow?.none, [(key: Key, value: Value)]())
+        let isBitwiseTakable: Bool = _isBitwiseTakable(Entry.self)
         for index in 0..<added {
-            if index % 32 == 0, case let reader = pages.pointee.index.reader {
-                for later in index..<min(index + 32, added) { reader.prefetchForInsertion(tags[later]) }
-            }
-            guard pages.pointee.index[tags[index]] == nil, pages.pointee.count < EntryPages.inTree else {
+            if index % 32 == 0 { pages.pointee.index.reader.prefetchForInsertion(tags[index...].prefix(32)) }
+            guard pages.pointee.reserveEntry(for: tags[index]) else {
                 let (probe, value) = (Probe((keys + index).move()), (values + index).move())
                 if slot(at: probe) == nil { insert(value, at: probe) } else { doubles.append((probe.key, value)) }
                 page = nil
@@ -203,13 +205,18 @@ import Glibc
             }
             let open = page ?? pages.pointee.openPage(of: Entry.self)
             let entry = geometry.entry(pages.pointee.count, in: open)
-            entry.moveInitializeMemory(as: Key.self, from: keys + index, count: 1)
-            (entry + valueOffset).moveInitializeMemory(as: Value.self, from: values + index, count: 1)
-            pages.pointee.index.insert(UInt32(pages.pointee.count), for: tags[index])
+            if isBitwiseTakable {
+                copyBytes(MemoryLayout<Key>.size, from: keys + index, to: entry)
+                copyBytes(MemoryLayout<Value>.size, from: values + index, to: entry + valueOffset)
+            } else {
+                entry.moveInitializeMemory(as: Key.self, from: keys + index, count: 1)
+                (entry + valueOffset).moveInitializeMemory(as: Value.self, from: values + index, count: 1)
+            }
             open.count += 1
             pages.pointee.count += 1
             page = open.count < geometry.pageEntries ? open : nil
         }
+        if count + doubles.count >= pages.pointee.index.expectedCount { pages.pointee.index.expectedCount = 0 }
         return doubles
     }
 

@@ -26,6 +26,8 @@ import CTriremeMemory
     }
 
     @usableFromInline var root: Link = Link()
+    /// While a table loads: the tags that it will have. New leaves get the size for their share of those.
+    var expectedCount: Int = 0
 
     @usableFromInline init() {}
 
@@ -105,28 +107,46 @@ import CTriremeMemory
             return value(for: tag, in: leaf, shift: shift, homes: homes)
         }
 
-        @inline(__always) func prefetchForInsertion(_ tag: UInt32) {
-            guard case (let leaf?, let homes, let shift) = leaf(for: tag) else { return }
-            prefetch(tag, in: leaf, shift: shift, homes: homes)
-            leaf.prefetchHeader()
+        /// Takes up to 32 tags. ``PrefetchQueue`` says why each step has its own loop.
+        @inline(never) func prefetchForInsertion(_ tags: ArraySlice<UInt32>) {
+            var leaves = InlineArray<32, (row: RawRow?, homes: UInt32, shift: UInt32)>(repeating: (nil, 0, 0))
+            for (index, tag) in tags.enumerated() { leaves[index] = leaf(for: tag) }
+            for (index, tag) in tags.enumerated() {
+                guard case (let leaf?, let homes, let shift) = leaves[index] else { continue }
+                prefetch(tag, in: leaf, shift: shift, homes: homes)
+                leaf.prefetchHeader()
+            }
         }
     }
 
     // MARK: Writing
 
-    /// The index lacks the tag. No value may be `UInt32.max`.
-    @usableFromInline mutating func insert(_ value: UInt32, for tag: UInt32) {
-        assert(value != .max && self[tag] == nil)
-        withUnsafeMutablePointer(to: &root) { root in
+    /// Returns the tag's value, and keeps that, if the index has the tag already. No value may be `UInt32.max`.
+    @usableFromInline mutating func insert(_ value: UInt32, for tag: UInt32) -> UInt32? {
+        assert(value != .max)
+        let expectedCount: Int = expectedCount
+        return withUnsafeMutablePointer(to: &root) { root in
             var (link, shift) = (root, UInt32(0))
             while true {
-                if link.pointee.homes == 0, link.pointee.count > 0 {
-                    link.pointee.count += 1
+                if link.pointee.homes == 0, link.pointee.row != nil {
+                    link.pointee.count &+= 1
                     link = Self.child(of: link, tag, &shift)
-                } else if Self.enter(UInt64(tag) << 32 | UInt64(value), into: link, shift: shift) {
-                    return
-                } else {
-                    Self.rebuild(link, shift: shift)
+                    continue
+                }
+                switch Self.enter(UInt64(tag) << 32 | UInt64(value), into: link, shift: shift) {
+                case .entered: return nil
+                case .noRoom:
+                    // Sizing for all tags at once would allocate the whole index for the first few, and trust a count that may be damaged.
+                    var expected: Int = expectedCount
+                    while expected > max(65_536, 32 * Int(root.pointee.count)) { expected >>= 4 }
+                    Self.rebuild(link, shift: shift, expecting: expected >> shift)
+                case .taken(let held):
+                    (link, shift) = (root, 0)
+                    while link.pointee.homes == 0 {
+                        link.pointee.count -= 1
+                        link = Self.child(of: link, tag, &shift)
+                    }
+                    return held
                 }
             }
         }
@@ -192,24 +212,39 @@ import CTriremeMemory
         return TreeRow<Link>.own(rowLink(link)).elements(Link.self) + digit(of: tag, shift: shift)
     }
 
-    /// Returns false if the leaf has no room. Searches get long once four fifths of its slots are in use, and its last slot has to stay free.
-    @inline(__always) private static func enter(_ word: UInt64, into link: UnsafeMutablePointer<Link>, shift: UInt32)
-        -> Bool
-    {
-        guard 5 * link.pointee.count < 4 * link.pointee.homes else { return false }
-        let leaf = ownLeaf(link)
-        let slot = slot(for: UInt32(word >> 32), in: leaf, shift: shift, homes: link.pointee.homes)
-        var end = slot
-        while end.pointee != free { end += 1 }
-        guard end < leaf.elements(UInt64.self) + leaf.count - 1 else { return false }
-        (slot + 1).update(from: slot, count: end - slot)
-        slot.pointee = word
-        link.pointee.count += 1
-        return true
+    private enum Entering {
+        case entered, noRoom
+        case taken(UInt32)
     }
 
-    /// Gives a leaf, or a node with few tags, the size that fits its count.
-    @inline(never) private static func rebuild(_ link: UnsafeMutablePointer<Link>, shift: UInt32) {
+    /// Searches get long once four fifths of a leaf's slots are in use, and its last slot has to stay free.
+    @inline(__always) private static func enter(_ word: UInt64, into link: UnsafeMutablePointer<Link>, shift: UInt32)
+        -> Entering
+    {
+        guard link.pointee.homes > 0 else { return .noRoom }
+        let leaf = ownLeaf(link)
+        var slot = slot(for: UInt32(word >> 32), in: leaf, shift: shift, homes: link.pointee.homes)
+        if slot.pointee >> 32 == word >> 32, slot.pointee != free {
+            return .taken(UInt32(truncatingIfNeeded: slot.pointee))
+        }
+        var end = slot
+        while end.pointee != free { end += 1 }
+        guard 5 * link.pointee.count < 4 * link.pointee.homes, end < leaf.elements(UInt64.self) + leaf.count - 1 else {
+            return .noRoom
+        }
+        // Few slots move, so a call of memmove would cost more.
+        var carried: UInt64 = word
+        repeat {
+            swap(&carried, &slot.pointee)
+            slot += 1
+        } while carried != free
+        link.pointee.count &+= 1
+        return .entered
+    }
+
+    /// Gives a leaf, or a node with few tags, the size that fits its count, or the count that it will have.
+    @inline(never)
+    private static func rebuild(_ link: UnsafeMutablePointer<Link>, shift: UInt32, expecting expected: Int = 0) {
         let count = Int(link.pointee.count)
         link.pointee = withUnsafeTemporaryAllocation(of: UInt64.self, capacity: count + 1) { memory in
             var end = memory.baseAddress.unsafelyUnwrapped
@@ -217,7 +252,9 @@ import CTriremeMemory
             precondition(end == memory.baseAddress.unsafelyUnwrapped + count, "an index has lost count of its tags")
             var words = UnsafeBufferPointer(rebasing: memory[..<count])
             // A leaf with one digit left has at most 16 tags, so no node is that deep.
-            guard count > leafCounts.upperBound else { return makeLeaf(words, shift: shift) }
+            guard max(count, expected) > leafCounts.upperBound else {
+                return makeLeaf(words, shift: shift, expecting: expected)
+            }
             let node = TreeRow<Link>.make(capacity: width)
             for place in 0..<width {
                 let own = words.prefix { digit(of: UInt32($0 >> 32), shift: shift) == place }
@@ -245,8 +282,10 @@ import CTriremeMemory
     }
 
     /// The words use under two thirds of the slots, so the leaf can grow by a quarter.
-    private static func makeLeaf(_ words: UnsafeBufferPointer<UInt64>, shift: UInt32) -> Link {
-        let homes = UInt32(min(words.count * 25 / 16, Int(leafCounts.upperBound) * 5 / 4) + 4)
+    private static func makeLeaf(_ words: UnsafeBufferPointer<UInt64>, shift: UInt32, expecting expected: Int = 0)
+        -> Link
+    {
+        let homes = UInt32(min(max(words.count, expected) * 25 / 16, Int(leafCounts.upperBound) * 5 / 4) + 4)
         var end = 0
         for word in words { end = max(end, home(of: UInt32(word >> 32), shift: shift, homes: homes)) + 1 }
         let leaf = TreeRow<UInt64>.make(capacity: Int(homes) + max(0, end - Int(homes)) * 5 / 4 + spareSlots)

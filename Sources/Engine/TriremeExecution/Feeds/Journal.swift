@@ -1,4 +1,5 @@
 // The events, or the commands, that a replica keeps. The reactor's thread.
+import CTrireme
 import TriremeConfiguration
 
 /// A list of chunks. It grows at its end, and drops its oldest chunk when a file has that, or neither the setting nor a hold needs it.
@@ -55,6 +56,8 @@ final class Journal {
         let footprint = entry.footprint
         if memory.count &- used >= footprint || extend(by: footprint) {
             let target = memory.baseAddress.unsafelyUnwrapped + used
+            // A chunk is in no cache, and a store that misses holds up all later ones.
+            for line in 6..<8 { trm_prefetch_write(target + 64 * line) }
             // The padding first: the value and the header overwrite the rest of that word.
             target.storeBytes(of: 0, toByteOffset: footprint &- 8, as: UInt64.self)
             target.storeBytes(of: entry, as: JournalEntry.self)

@@ -118,6 +118,14 @@ import TriremeClientProtocol
 
     // MARK: The client's thread
 
+    /// Starts to load a short command from the cache of the core that has encoded it.
+    func prefetchBytes() {
+        let object = unsafeBitCast(bytes, to: UnsafeRawPointer.self)
+        // The first line has the reference count, which this thread writes. Reading the array's count would wait for that line.
+        trm_prefetch_line_to_write(object)
+        for line in 1..<4 { trm_prefetch_line(object + 64 * line) }
+    }
+
     /// Runs `submit` unless the call is over. Nobody can end it meanwhile, so `notSubmitted` is always true.
     func submit(_ submit: () throws(TriremeError) -> Void) throws(TriremeError) {
         try state.withLock { (state) throws(TriremeError) in
@@ -137,7 +145,7 @@ import TriremeClientProtocol
     static func resume(_ waiters: [Waiter]) {
         for index in waiters.indices {
             if index + 4 < waiters.count, case let task = unsafeBitCast(waiters[index + 4], to: UnsafeRawPointer.self) {
-                for line in 0..<3 { trm_prefetch_line(task + 64 * line) }
+                for line in 0..<3 { trm_prefetch_line_to_write(task + 64 * line) }
             }
             waiters[index].resume()
         }

@@ -1,4 +1,5 @@
 // The thread that runs one fast client for any number of tasks.
+import CTriremeMemory
 import Synchronization
 import TriremeClientProtocol
 
@@ -113,10 +114,12 @@ import TriremeClientProtocol
         client.dropReads { [unowned self] in calls[$0]?.isOver ?? true }
         while true {
             var jobs = inbox.withLock { exchange(&$0, with: []) ?? [] }[...]
+            Self.prefetch(jobs.prefix(1_024))
             while let job = jobs.popFirst() {
                 switch job {
                 case .call(let call):
                     queue(for: call).append(call)
+                    call.prefetchBytes()
                     alarm = min(alarm, call.timesOutAt)
                 case .group(let group): groups.append(group)
                 case .subscribe(let feed, let start, let buffer): subscribe(to: feed, from: start, buffer)
@@ -130,6 +133,16 @@ import TriremeClientProtocol
                 return (nextTag > before, hasWaiting)
             }
             collectTimed()
+        }
+    }
+
+    /// Other cores have just written the calls. A job is one reference, which is read as a word, since a retain would wait for the call.
+    private static func prefetch(_ jobs: ArraySlice<Job>) {
+        jobs.withUnsafeBytes { bytes in
+            for offset in stride(from: 0, to: bytes.count, by: MemoryLayout<Job>.stride) {
+                guard let object = bytes.load(fromByteOffset: offset, as: UnsafeRawPointer?.self) else { continue }
+                for line in 0..<2 { trm_prefetch_line_to_write(object + 64 * line) }
+            }
         }
     }
 
