@@ -3,11 +3,16 @@ import Testing
 import TriremeWire
 
 private struct Payment { var payer: Int, amount: Int, payee: Int }
+private enum Operation {
+    case open(Int)
+    case close(flag: Bool, Int)
+}
 private enum Command {
     case pay(id: Int, Payment)
     case greet(name: String, isFormal: Bool, text: String)
     indirect case later(Int)
     case nothing
+    case wrapped(Operation, Int?)
 }
 
 private struct Bank {
@@ -15,6 +20,8 @@ private struct Bank {
     static let large = LargeDictionary(uniqueKeysWithValues: (0..<KeyPredictor.leastEntries).map { ($0, 0) })
 
     var readsPayee = true
+    /// Keeps the compiler from dropping lookups.
+    var found = 0
     /// Both have the same keys, so only the lookups tell which field belongs to which.
     var books = Books(accounts: large, payments: large)
     var names: LargeDictionary<String, Int> = [:]
@@ -24,9 +31,11 @@ private struct Bank {
         case .pay(let id, let payment):
             books.payments[id] = payment.amount
             books.accounts[payment.payer]? -= 1
-            if readsPayee { _ = books.accounts[payment.payee] }
-        case .greet(let name, _, _): _ = names[name]
-        case .later, .nothing: break
+            if readsPayee { found += books.accounts[payment.payee] == nil ? 0 : 1 }
+        case .greet(let name, _, _): found += names[name] ?? 1
+        case .wrapped(.close(_, let account), let id?):
+            found += (books.accounts[account] ?? 1) + (books.payments[id] ?? 1)
+        case .later, .nothing, .wrapped: break
         }
     }
 }
@@ -38,18 +47,17 @@ private final class Trial {
 
     init() throws { predictor = try #require(try KeyPredictor(Wire<Command>(), Wire<Bank>())) }
 
-    private func number() -> Int { Int(dice.next() % UInt64(KeyPredictor.leastEntries)) }
+    func number() -> Int { Int(dice.next() % UInt64(KeyPredictor.leastEntries)) }
     func payment() -> Command { .pay(id: number(), Payment(payer: number(), amount: number(), payee: number())) }
 
     func learn(_ next: () -> Command) {
         for _ in 0..<8 * KeyPredictor.roundsPerTrace {
-            var command = next()
-            withUnsafePointer(to: &command) { command in
-                withUnsafePointer(to: &bank) { predictor.beginRound(with: command, for: $0) }
+            let commands = (0..<6).map { _ in next() }
+            withUnsafePointer(to: &bank) { bank in
+                guard predictor.beginRound(for: bank) else { return }
+                for command in commands { withUnsafePointer(to: command) { predictor.watch($0, for: bank) } }
             }
-            bank.execute(command)
-            // Their lookups fill the rest of a trace.
-            for _ in 0..<4 { bank.execute(next()) }
+            for command in commands { bank.execute(command) }
         }
     }
 
@@ -77,6 +85,21 @@ private final class Trial {
         #expect(trial.prefetches(for: trial.payment()) == 2)
     }
 
+    @Test func itFindsKeysInInnerCasesThatNeverComeFirst() throws {
+        let trial = try Trial()
+        var count = 0
+        trial.learn {
+            count += 1
+            return [
+                .nothing, .wrapped(.open(trial.number()), nil),
+                .wrapped(.close(flag: true, trial.number()), trial.number()),
+            ][(count - 1) % 3]
+        }
+        #expect(trial.prefetches(for: .wrapped(.close(flag: false, 1), 2)) == 2)
+        #expect(trial.prefetches(for: .wrapped(.close(flag: false, 1), nil)) == 1)
+        #expect(trial.prefetches(for: .wrapped(.open(1), nil)) == 0)
+    }
+
     @Test func itLeavesSmallTablesAlone() throws {
         let trial = try Trial()
         trial.learn(trial.payment)
@@ -89,7 +112,9 @@ private final class Trial {
 
     @Test func itHashesOnlyShortTexts() throws {
         let trial = try Trial()
-        trial.bank.names = LargeDictionary(uniqueKeysWithValues: (0..<KeyPredictor.leastEntries).map { ("\($0)", 0) })
+        // Keys that share a tag do not count.
+        let names = (0..<KeyPredictor.leastEntries + 8).map { ("\($0)", 0) }
+        trial.bank.names = LargeDictionary(uniqueKeysWithValues: names)
         var number = 0
         trial.learn {
             number += 1

@@ -54,7 +54,9 @@ import TriremeWire
 
     @inlinable @inline(__always) func predict(for service: UnsafeRawPointer) {
         guard let predictor, held != 0 else { return }
-        predictor.beginRound(with: room(held.trailingZeroBitCount), for: service)
+        if predictor.beginRound(for: service) {
+            for place in 0..<Self.commands where held & 1 &<< place != 0 { predictor.watch(room(place), for: service) }
+        }
         guard predictor.predicts else { return }
         for place in 0..<Self.commands where held & 1 &<< place != 0 {
             predictor.prefetch(room(place), for: service, in: &queue)

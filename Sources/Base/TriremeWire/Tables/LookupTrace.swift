@@ -30,6 +30,8 @@ import CTriremeMemory
     struct Lookups {
         fileprivate let bytes: UInt64
 
+        var isFull: Bool { Int64(bitPattern: bytes) < 0 }
+
         /// It is also true for up to 3 % of the other tags.
         func mayInclude(_ tag: UInt32) -> Bool {
             sequence(first: bytes) { $0 >> 8 }.prefix { $0 > LookupTrace.empty }.contains { $0 & 0xFF == tag & 0xFF }
