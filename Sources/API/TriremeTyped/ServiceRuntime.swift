@@ -23,6 +23,7 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     package var terms: ServiceTerms = ServiceTerms()
     package var migratedVersions: [Int] { (Service.self as? any MigratingService.Type)?.migratedVersions ?? [] }
     package private(set) var lastMigration: Int = 1
+    package private(set) var migrationFault: String?
     package var oldestVersion: Int { Service.oldestVersion }
     package var oldestOpenVote: Int? { participant.core.openVotes.map(\.version).min() }
     package var awaitsMigration: Bool = false
@@ -46,7 +47,7 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     }
 
     func migrate(_ service: inout Service, to version: Int) {
-        withUnsafeMutablePointer(to: &service) {
+        migrationFault = withUnsafeMutablePointer(to: &service) {
             (Service.self as? any MigratingService.Type)?.migrate($0, to: version)
         }
         lastMigration = version

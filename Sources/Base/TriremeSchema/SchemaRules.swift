@@ -80,6 +80,8 @@ package protocol SchemaFollower: AnyObject {
     var migratedVersions: [Int] { get }
     /// The last version for which the state machine was asked to migrate.
     var lastMigration: Int { get }
+    /// Set where that migration has left data behind that no version reads.
+    var migrationFault: String? { get }
     var oldestVersion: Int { get }
     /// The lowest version under which a transaction or a move waits for its outcome. No batch is being executed meanwhile.
     var oldestOpenVote: Int? { get }

@@ -25,6 +25,7 @@ import Trireme
         static var migrations: [Int: StateMigration] {
             [2: { state in (state.cents, state.euros) = (state.euros.mapValues { $0 &* 100 }, [:]) }]
         }
+        static var formerProperties: [Int: [PartialKeyPath<Self>]] { [2: [\.euros]] }
 
         mutating func execute(_ deposit: (account: Int, euros: Int), in context: inout Context) {
             guard context.version >= 2 else {

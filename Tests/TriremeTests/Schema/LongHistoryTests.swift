@@ -135,6 +135,20 @@ import Trireme
         _ = try await first.raw.backup(to: file).slot
         try await ServiceReplica<Shops.Service<Shops.Plain, Watched>>.verifyBackup(at: file)
         #expect(Watched.migratedCents.load(ordering: .relaxed) == 500)
+
+        struct Guarded<Books: ShopBooks>: MigratingService, Sendable {
+            typealias Event = Shops.Plain
+            var books = Books()
+            static var newestVersion: Int { 2 }
+            static var migrations: [Int: StateMigration] { [2: { $0.books.migrate() }] }
+            static var formerProperties: [Int: [PartialKeyPath<Self>]] { [2: [\.euros]] }
+            var euros: [Shops.Narrow: Int] { (books as? Watched)?.euros ?? (books as? Shops.InBoth)?.euros ?? [:] }
+            mutating func execute(_ command: Shops.Plain, in context: inout Context) {}
+            func answer(_: Int) -> Int { 0 }
+        }
+        try await ServiceReplica<Guarded<Shops.InBoth>>.verifyBackup(at: file)
+        let refusal = await thrown { try await ServiceReplica<Guarded<Watched>>.verifyBackup(at: file) }
+        #expect(refusal?.message.contains("has left data in formerProperties[2][0]") == true)
     }
 
     @Test func aProgramFromBeforeAMigrationIsToldToUpgrade() async throws {

@@ -32,6 +32,7 @@ struct Migrator {
             }
             version += 1
             for machine in machines { machine.migrateState(toVersion: version) }
+            if let fault = followers.lazy.compactMap(\.migrationFault).first { return fault }
             guard hasMigration else { continue }
             guard followers.allSatisfy({ $0.lastMigration == version }) else {
                 return
