@@ -187,6 +187,11 @@ static void check_wrong_routing(trireme_client *client) {
     WRONG(trireme_submit_by_key(client, commands, NULL, 1, NULL, &error), "keys is NULL");
     WRONG(trireme_submit_by_key(client, commands, (trireme_bytes[]){keys[0], {NULL, 1}}, 2, &taken, &error), "a key is NULL");
     CHECK(taken == 1 && next(client).tag == 1);
+    trireme_query query = {.size = sizeof query, .data = &(operation){TOTAL, 0, 0}, .length = sizeof(operation)};
+    uint64_t total = total_of(client, 1);
+    OK(trireme_read_share(client, &query, 1, 1, NULL, &error));
+    CHECK(word(next(client)) == total);
+    WRONG(trireme_read_share(client, &query, 7, 1, NULL, &error), "there is no shard 7");
     WRONG(trireme_shard_of(client, "a", SIZE_MAX, &shard, &error), "at most");
     WRONG(merge(client, TRIREME_FROM_FIRST, "[0=", NULL, 0), "is no cursor");
     WRONG(merge(client, TRIREME_FROM_FIRST, NULL, (uint32_t[]){0, 7}, 2), "there is no shard 7");

@@ -30,4 +30,9 @@ private struct Odd: CommutingService {
         #expect(try refusal(of: 1, isQuery: true, claiming: ShardKey(1).range)?.contains("reads a share") == true)
         #expect(try refusal(of: 1, isQuery: true, claiming: nil) == nil)
     }
+
+    @Test func onlyAQueryOfTheShareMayGoToAnyShard() throws {
+        #expect(try refusal(of: 1, isQuery: true, claiming: ClaimedRange.share) == nil)
+        #expect(try refusal(of: 2, isQuery: true, claiming: ClaimedRange.share)?.contains("name the key") == true)
+    }
 }

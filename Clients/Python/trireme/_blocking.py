@@ -124,10 +124,10 @@ class Client:
 
     def read(
         self, query: Bytes = b"", strength: Strength | CommandPosition = Strength.LINEARIZABLE, *, key: Key | None = None,
-        timeout: float | None = None
+        shard: int | None = None, timeout: float | None = None
     ) -> Reply:
         """Asks a replica's state machine. A read writes nothing to the log."""
-        return self._wait(Request.of_read(query, key, strength, timeout)).reply()
+        return self._wait(Request.of_read(query, key, strength, timeout, shard)).reply()
 
     def subscribe(self, start: Beginning, *, feed: Feed = Feed.EVENTS, buffer_bytes: int = BUFFER_BYTES) -> Subscription:
         """Follows a feed, without gaps or duplicates. At most `buffer_bytes` and one entry wait for the consumer."""

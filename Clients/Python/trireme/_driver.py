@@ -165,7 +165,7 @@ class Driver:
             data = b"".join([payload for request, end in batch for payload in request.payloads[request.unsent:end]])
             keys = [key for request, end in batch for key in request.keys[request.unsent:end]]
             self._passing = batch
-            taken, refusal = self.handle.send(self._structs(batch, data, now), bool(batch[0][0].read), keys)
+            taken, refusal = self.handle.send(self._structs(batch, data, now), bool(batch[0][0].read), keys, batch[0][0].shard)
             self._room -= taken
             for request, end in batch:
                 count = min(taken, end - request.unsent)

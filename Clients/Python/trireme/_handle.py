@@ -103,14 +103,18 @@ class Handle:
         self._check(self._c.trireme_descriptor(self._client, ctypes.byref(descriptor), self._error_pointer))
         return descriptor.value
 
-    def send(self, structs: list[bytes], are_reads: bool, keys: list[bytes]) -> tuple[int, Refused | None]:
+    def send(self, structs: list[bytes], are_reads: bool, keys: list[bytes], shard: int | None) -> tuple[int, Refused | None]:
         """Returns how many commands or queries the library has taken, and why it has not taken the next one."""
-        call, arrays = self._c.trireme_read if are_reads else self._c.trireme_submit, [b"".join(structs)]
-        if keys:
+        call = self._c.trireme_read if are_reads else self._c.trireme_submit
+        arguments: list[bytes | int] = [b"".join(structs)]
+        if shard is not None:
+            call = self._c.trireme_read_share
+            arguments.append(shard)
+        elif keys:
             call = self._c.trireme_read_by_key if are_reads else self._c.trireme_submit_by_key
-            arrays.append(b"".join([_library.BYTES.pack(_library.address_of(key), len(key)) for key in keys]))
+            arguments.append(b"".join([_library.BYTES.pack(_library.address_of(key), len(key)) for key in keys]))
         self._count.value = 0
-        code = call(self._client, *arrays, len(structs), ctypes.byref(self._count), self._error_pointer)
+        code = call(self._client, *arguments, len(structs), ctypes.byref(self._count), self._error_pointer)
         return self._count.value, self._refusal(code)
 
     def cursor(self, tag: int) -> str:

@@ -53,6 +53,7 @@ _ARGUMENTS: dict[str, list[type]] = {
     "trireme_read": [c_void_p, c_char_p, c_size_t, c_void_p],
     "trireme_submit_by_key": [c_void_p, c_char_p, c_char_p, c_size_t, c_void_p],
     "trireme_read_by_key": [c_void_p, c_char_p, c_char_p, c_size_t, c_void_p],
+    "trireme_read_share": [c_void_p, c_char_p, c_uint32, c_size_t, c_void_p],
     "trireme_get_cursor": [c_void_p, c_uint64, c_void_p, c_size_t, c_void_p],
     "trireme_fetch_schema": [c_void_p, c_int32, c_void_p],
     "trireme_get_schema": [c_void_p, c_void_p, c_size_t, c_void_p],

@@ -74,6 +74,8 @@ class Request:
         self.deadline_us = 0
         # Of a read: its strength and position.
         self.read: tuple[int, bytes] | None = None
+        # Of a read of one shard's share.
+        self.shard: int | None = None
 
     @classmethod
     def of_commands(cls, commands: Iterable[Bytes], keys: Iterable[Key] | None, deadline: Deadline, timeout: float | None) -> Request:
@@ -92,8 +94,13 @@ class Request:
         return request
 
     @classmethod
-    def of_read(cls, query: Bytes, key: Key | None, strength: Strength | CommandPosition, timeout: float | None) -> Request:
+    def of_read(
+        cls, query: Bytes, key: Key | None, strength: Strength | CommandPosition, timeout: float | None, shard: int | None = None
+    ) -> Request:
         request = cls([_frozen(query)], one(key), timeout)
+        if shard is not None and (key is not None or type(shard) is not int or not 0 <= shard < 1 << 32):
+            raise ValueError(f"the shard is {shard!r}, and the key {key!r}; pass the number of a shard, and no key")
+        request.shard = shard
         if isinstance(strength, CommandPosition):
             request.read = (_library.AT_LEAST, pack(strength))
         elif isinstance(strength, Strength):
@@ -103,9 +110,9 @@ class Request:
         return request
 
     @property
-    def kind(self) -> tuple[bool, bool]:
+    def kind(self) -> tuple[bool, bool, int | None]:
         """One call of the library takes requests that agree in this."""
-        return bool(self.read), bool(self.keys)
+        return bool(self.read), bool(self.keys), self.shard
 
     def settle(self, index: int, outcome: Reply | Error) -> None:
         self.outcomes[index] = outcome

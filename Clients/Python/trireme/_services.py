@@ -53,10 +53,10 @@ class Service:
 
     def query(
         self, query: Any, strength: Strength | CommandPosition = Strength.LINEARIZABLE, *, key: Key | None = None,
-        timeout: float | None = None
+        shard: int | None = None, timeout: float | None = None
     ) -> TypedReply:
         data = self._decoder.schema.encode(Role.QUERY, query)
-        return only(self._decode(Role.ANSWER, [self.raw.read(data, strength, key=key, timeout=timeout)]))
+        return only(self._decode(Role.ANSWER, [self.raw.read(data, strength, key=key, shard=shard, timeout=timeout)]))
 
     def subscribe(self, start: Beginning, *, feed: Feed = Feed.EVENTS, buffer_bytes: int = BUFFER_BYTES) -> TypedSubscription:
         return TypedSubscription(self.raw.subscribe(start, feed=feed, buffer_bytes=buffer_bytes), self._decoder, _ROLES[feed])
@@ -154,10 +154,10 @@ class AsyncService:
 
     async def query(
         self, query: Any, strength: Strength | CommandPosition = Strength.LINEARIZABLE, *, key: Key | None = None,
-        timeout: float | None = None
+        shard: int | None = None, timeout: float | None = None
     ) -> TypedReply:
         data = self._connected()[1].schema.encode(Role.QUERY, query)
-        return only(await self._decode(Role.ANSWER, [await self.raw.read(data, strength, key=key, timeout=timeout)]))
+        return only(await self._decode(Role.ANSWER, [await self.raw.read(data, strength, key=key, shard=shard, timeout=timeout)]))
 
     def subscribe(self, start: Beginning, *, feed: Feed = Feed.EVENTS, buffer_bytes: int = BUFFER_BYTES) -> AsyncTypedSubscription:
         return AsyncTypedSubscription(self.raw.subscribe(start, feed=feed, buffer_bytes=buffer_bytes), self._connected()[1], _ROLES[feed])

@@ -317,6 +317,10 @@ functions! {
         client: *mut trireme_client, queries: *const trireme_query, keys: *const trireme_bytes, count: usize, taken: *mut usize,
         error: *mut trireme_error
     ) -> c_int;
+    trireme_read_share(
+        client: *mut trireme_client, queries: *const trireme_query, shard: u32, count: usize, taken: *mut usize,
+        error: *mut trireme_error
+    ) -> c_int;
     trireme_get_shards(
         client: *mut trireme_client, shards: *mut trireme_shard, capacity: usize, count: *mut usize, error: *mut trireme_error
     ) -> c_int;

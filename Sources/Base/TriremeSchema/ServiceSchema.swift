@@ -45,6 +45,8 @@ public struct ServiceSchema: Sendable {
         (self.stored, self.types) = (stored, types)
     }
 
+    package var hasMoves: Bool { stored.movesVersion != nil }
+
     /// Logs or feeds keep their values, so every member has to decode all of them. The commit of a transaction carries replies.
     var keptRoles: [Role] { [.command, .event, .move] + (stored.transactionsVersion == nil ? [] : [.reply]) }
 

@@ -5,6 +5,8 @@ import TriremeConfiguration
 /// since another shard would execute the request where nobody looks for it.
 package enum ClaimedRange {
     private static var none: Int { 0xFFFF }
+    /// The claim of a query that reads a shard's share.
+    package static var share: Int { KeyRange.count }
 
     /// - Parameter range: `nil` where the caller has named no key.
     package static func append(_ range: Int?, to request: some Sequence<UInt8>) -> [UInt8] {
@@ -28,8 +30,13 @@ package enum ClaimedRange {
         guard own < KeyRange.count else {
             throw TriremeError(
                 .invalidArgument,
-                "the query reads a share, and one shard has only a part of the answer: ask each shard without a key, and fold the answers"
+                "the query reads a share, and one shard has only a part of the answer: ask each shard for its share, and fold the answers"
             )
+        }
+        guard claimed != share else {
+            throw TriremeError(
+                .invalidArgument,
+                "the query reads no share, so only its key's shard can answer it: name the key instead")
         }
         throw TriremeError(
             .invalidArgument,

@@ -46,15 +46,34 @@ extension ShardHostTests {
             #expect(notice == .moved(.init(key.range...key.range, shard: 1, epoch: 1)))
         }
 
-        @Test func theRoutingClientOfCFollowsToAnAddedShardInOrder() async throws {
+        /// Each client has connected before the change that it meets, and has sent nothing since.
+        @Test func bothRoutersFollowAKeyThereAndBack() async throws {
             let cluster = try Hosts(1, shards: [[0], [0]])
-            let host = try await cluster.start(0, format: true, service: Bank())
-            let client = try RoutingClient(cluster.configuration.guideAddresses[0])
-            try await host.raw.reload(cluster.configuration.addingShard(on: [0]), founding: 2)
-            try await host.move(ranges: [ShardKey(account).range], to: 2)
-            let (command, account) = (try deposit(1), account)
-            let replies = try await onThread { client.pipeline(command, key: "\(account)", count: 300) }
-            #expect(try replies.map(Wire<Int>().decode) == Array(1...300))
+            let host = try await cluster.found(Bank())[0]
+            let (address, range) = (cluster.configuration.guideAddresses[0], ShardKey(account).range)
+            var balance = 0
+            func check(after change: () async throws -> some Any) async throws {
+                var clients: [any BankRouter] = []
+                for _ in 0..<3 {
+                    clients.append(try await RemoteShardedService<Bank>(RemoteSettings(addresses: [address])))
+                    clients.append(try await onThread { try RoutingClient(address, hasSchema: true) })
+                }
+                _ = try await change()
+                let position = try await host.submitWithPosition(.init(account: account, amount: 1)).position
+                balance += 1
+                for reader in clients[..<2] { #expect(try await reader.balance(of: account, at: position) == balance) }
+                for reader in clients[2..<4] { #expect(try await reader.balance(of: account, at: nil) == balance) }
+                for writer in clients[4...] {
+                    #expect(try await writer.deposit(to: account, times: 300) == Array(balance + 1...balance + 300))
+                    balance += 300
+                }
+            }
+            try await check { try await host.move(ranges: [range], to: 1) }
+            try await check {
+                try await host.raw.change(.addShard())
+                return try await host.move(ranges: [range], to: 2)
+            }
+            try await check { try await host.raw.change(.removeShard(2)) }
         }
 
         @Test func aSourceThatEndsDuringTheDrainDoesNotKeepItsMovedKeys() async throws {
@@ -131,10 +150,41 @@ extension ShardHostTests {
     }
 }
 
+private protocol BankRouter: Sendable {
+    /// Without a position, the read is linearizable.
+    func balance(of account: Int, at position: CommandPosition?) async throws -> Int?
+    /// Returns the balances in the order of the deposits.
+    func deposit(to account: Int, times: Int) async throws -> [Int]
+}
+
+extension RemoteShardedService: BankRouter where Service == TransactionExamples.Bank {
+    fileprivate func balance(of account: Int, at position: CommandPosition?) async throws -> Int? {
+        try await queryWithPosition(account, position.map { .atLeast($0) } ?? .linearizable).answer
+    }
+    fileprivate func deposit(to account: Int, times: Int) async throws -> [Int] {
+        var balances: [Int] = []
+        for _ in 0..<times { balances.append(try await submitWithPosition(.init(account: account, amount: 1)).reply) }
+        return balances
+    }
+}
+
+extension RoutingClient: BankRouter {
+    func balance(of account: Int, at position: CommandPosition?) async throws -> Int? {
+        let (query, key) = (try Wire().encode(account), Array("\(account)".utf8))
+        return try await onThread { try self.read(query, key: key, at: position).map(Wire<Int>().decode) }
+    }
+    func deposit(to account: Int, times: Int) async throws -> [Int] {
+        let command = try Wire<TransactionExamples.Bank.Command>().encode(.init(account: account, amount: 1))
+        return try await onThread {
+            try self.pipeline(command, key: "\(account)", count: times).map(Wire<Int>().decode)
+        }
+    }
+}
+
 private final class RoutingClient: @unchecked Sendable {
     private var client: UnsafeMutableRawPointer?
 
-    init(_ address: String, failsFast: Bool = false) throws {
+    init(_ address: String, failsFast: Bool = false, hasSchema: Bool = false) throws {
         let code = address.withCString { address in
             var options = trireme_connect_options()
             (options.size, options.addresses, options.flags) = (
@@ -145,6 +195,10 @@ private final class RoutingClient: @unchecked Sendable {
                 options.flags |= UInt32(TRIREME_FAIL_FAST)
                 options.silence_timeout_ms = 500
             }
+            var schema: UnsafeMutableRawPointer?
+            defer { freeSchema(schema) }
+            if hasSchema, case let code = fetchSchema(&options, 60_000, &schema, nil), code != 0 { return code }
+            options.schema = OpaquePointer(schema)
             return connectClient(&options, 60_000, &client, nil)
         }
         try #require(code == 0)
@@ -166,6 +220,30 @@ private final class RoutingClient: @unchecked Sendable {
             answered += 1
         }
         return replies
+    }
+
+    /// `nil` for a refusal.
+    func read(_ bytes: [UInt8], key: [UInt8], at position: CommandPosition?) -> [UInt8]? {
+        let code = bytes.withUnsafeBytes { bytes in
+            key.withUnsafeBytes { key in
+                var (query, key) = (trireme_query(), trireme_bytes(data: key.baseAddress, length: key.count))
+                (query.size, query.data, query.length) = (
+                    UInt32(MemoryLayout.size(ofValue: query)), bytes.baseAddress, bytes.count
+                )
+                if let position {
+                    (query.position.cluster.high, query.position.cluster.low) = (
+                        position.cluster.high, position.cluster.low
+                    )
+                    (query.position.slot, query.position.index) = (position.slot, position.index)
+                    query.strength = UInt32(TRIREME_AT_LEAST)
+                }
+                return readByKey(client, &query, &key, 1, nil, nil)
+            }
+        }
+        var completion: trireme_completion?
+        for _ in 0..<1_200 where code == 0 && completion == nil { completion = poll() }
+        guard let completion, completion.code == 0 else { return nil }
+        return Array(UnsafeRawBufferPointer(start: completion.data, count: completion.length))
     }
 
     func poll() -> trireme_completion? {

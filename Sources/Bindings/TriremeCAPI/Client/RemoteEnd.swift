@@ -48,15 +48,16 @@ final class RemoteEnd: ShardEnd {
 
     /// Adds one request. The range of its key travels with it where the service checks that.
     @inline(__always)
-    private func add(_ request: UnsafeRawBufferPointer, key: trireme_bytes?, _ terms: RequestTerms, tag: UInt64)
-        throws(TriremeError)
-    {
+    private func add(
+        _ request: UnsafeRawBufferPointer, key: trireme_bytes?, readsShare: Bool = false, _ terms: RequestTerms,
+        tag: UInt64
+    ) throws(TriremeError) {
         let range = key.map { KeyRange.of(UnsafeRawBufferPointer(start: $0.data, count: $0.length)) }
         func send(_ bytes: UnsafeRawBufferPointer) throws(TriremeError) {
             _ = try client.add(bytes, count: 1, terms, tag: tag, range: range)
         }
         guard claimsRanges else { return try send(request) }
-        let claimed = ClaimedRange.append(range, to: request)
+        let claimed = ClaimedRange.append(readsShare ? ClaimedRange.share : range, to: request)
         try claimed.span.bytes.withUnsafeBytes(send)
     }
 
@@ -89,21 +90,22 @@ final class RemoteEnd: ShardEnd {
         return 1
     }
     func read(_ queries: SizedArray<trireme_query>, taken: inout Int) throws(TriremeError) {
-        try read(queries, keys: nil, taken: &taken) { _ in false }
+        try read(queries, keys: nil, taken: &taken) { _, _ in false }
     }
-    /// - Parameter isLinearizable: whether the query with this index is, whatever it asks for.
+    /// - Parameter isLinearizable: whether the query with this index is, whatever strength it asks for.
     @inline(__always)
     func read(
-        _ queries: SizedArray<trireme_query>, keys: UnsafeBufferPointer<trireme_bytes>?, taken: inout Int,
-        isLinearizable: (Int) -> Bool
+        _ queries: SizedArray<trireme_query>, keys: UnsafeBufferPointer<trireme_bytes>?, readsShare: Bool = false,
+        taken: inout Int, isLinearizable: (Int, ReadStrength) -> Bool
     )
         throws(TriremeError)
     {
         while taken < queries.count {
             let query = try queries.load(taken)
-            let strength = try isLinearizable(taken) ? .linearizable : ReadStrength(query)
+            let asked: ReadStrength = try ReadStrength(query)
+            let strength: ReadStrength = isLinearizable(taken, asked) ? .linearizable : asked
             try add(
-                bytes(query.data, query.length, of: "a query"), key: keys?[taken],
+                bytes(query.data, query.length, of: "a query"), key: keys?[taken], readsShare: readsShare,
                 RequestTerms(strength: strength, waitsForLock: isOfRouter), tag: query.tag)
             taken += 1
         }

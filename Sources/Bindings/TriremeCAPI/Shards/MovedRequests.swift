@@ -21,13 +21,24 @@ final class MovedRequests {
     private var awaitsRemovalUntil: ContinuousClock.Instant?
     private let settings: RemoteSettings
     private let epoll: Epoll
+    private let mayMove: Bool
 
-    init(_ settings: RemoteSettings, _ epoll: Epoll) { (self.settings, self.epoll) = (settings, epoll) }
+    init(_ settings: RemoteSettings, _ epoll: Epoll) {
+        (self.settings, self.epoll, mayMove) = (settings, epoll, settings.schema?.hasMoves == true)
+    }
 
     var count: Int { waiting.count }
     var isIdle: Bool { draining.isEmpty && lostShard == nil }
-    var knowsMoves: Bool { !places.runs.isEmpty }
-    func hasMoved(range: Int) -> Bool { places[range] != nil }
+
+    /// A replica that lags may not have a moved key yet ◆. And a position of another shard may be from after a move that is not known here.
+    func needsLinearizableRead(of key: trireme_bytes, _ asked: ReadStrength, in ends: ShardEnds) -> Bool {
+        let position: CommandPosition? = mayMove ? asked.position : nil
+        guard !places.runs.isEmpty || position != nil else { return false }
+        let range: Int = KeyRange.of(UnsafeRawBufferPointer(start: key.data, count: key.length))
+        return places[range] != nil
+            || position.map { $0.cluster != ends.map[ends.map.shard(ofRange: range)]?.cluster } == true
+    }
+
     /// Until all shards are drained, a route may still lead to one that was removed.
     func holdsBack(_ shard: Int, in map: ShardMap) -> Bool {
         draining.contains(shard) || shard == lostShard || map.wasRemoved(shard)

@@ -45,6 +45,17 @@ public func readByKey(
     }
 }
 
+@_cdecl("trireme_read_share")
+public func readShare(
+    _ pointer: UnsafeRawPointer?, _ queries: UnsafeRawPointer?, _ shard: UInt32, _ count: Int,
+    _ taken: UnsafeMutablePointer<Int>?, _ error: ErrorPointer
+) -> Int32 {
+    taking(pointer, taken, error) { (end, taken) throws(TriremeError) in
+        let queries = try SizedArray<trireme_query>(queries, count: count, "queries")
+        try end.routed.read(queries, shareOf: Int(shard), taken: &taken)
+    }
+}
+
 @_cdecl("trireme_shard_of")
 public func shardOfKey(
     _ pointer: UnsafeRawPointer?, _ key: UnsafeRawPointer?, _ length: Int, _ shard: UnsafeMutablePointer<UInt32>?,

@@ -122,7 +122,6 @@ final class RoutedEnd: ClientEnd {
         }
     }
 
-    /// A read of a moved key is linearizable, since a replica that lags may not have the key yet ◆.
     func read(_ queries: SizedArray<trireme_query>, keys: UnsafeBufferPointer<trireme_bytes>, taken: inout Int)
         throws(TriremeError)
     {
@@ -130,11 +129,20 @@ final class RoutedEnd: ClientEnd {
             guard let moved, let end = end as? RemoteEnd else {
                 return try end.read(queries.prefix(until), taken: &taken)
             }
+            let ends: ShardEnds = try known().ends
             try end.read(queries.prefix(until), keys: keys, taken: &taken) {
-                moved.knowsMoves
-                    && moved.hasMoved(
-                        range: KeyRange.of(UnsafeRawBufferPointer(start: keys[$0].data, count: keys[$0].length)))
+                moved.needsLinearizableRead(of: keys[$0], $1, in: ends)
             }
+        }
+    }
+
+    func read(_ queries: SizedArray<trireme_query>, shareOf shard: Int, taken: inout Int) throws(TriremeError) {
+        let ends: ShardEnds = try known().ends
+        guard let place = ends.map.shards.firstIndex(where: { $0.id == shard }) else { throw ends.map.unknown(shard) }
+        try noting { () throws(TriremeError) in
+            let end: any ShardEnd = try end(at: place, of: ends)
+            guard let end = end as? RemoteEnd else { return try end.read(queries, taken: &taken) }
+            try end.read(queries, keys: nil, readsShare: true, taken: &taken) { _, _ in false }
         }
     }
 
