@@ -1,5 +1,4 @@
 // Runs a caller's transactions. It keeps nothing that the shards need: when it dies, they finish by themselves.
-import Glibc
 import Synchronization
 import TriremeConfiguration
 import TriremeRequests
@@ -81,7 +80,8 @@ package final class Coordinator: Sendable {
     }
 
     func header(for shards: [Int], commandCount: Int, isCounted: Bool = false) -> TransactionHeader {
-        let end = Self.wallClock &+ TransactionHeader.lifeMicroseconds
+        // The wall clock is only a first guess at the shards' time.
+        let end = Tasks.wallClock &+ TransactionHeader.lifeMicroseconds
         let members = leads.withLock { leads in
             shards.map { TransactionHeader.Member(shard: $0, deadline: end &+ leads[$0, default: 0]) }
         }
@@ -94,7 +94,7 @@ package final class Coordinator: Sendable {
     func decide(_ header: TransactionHeader, _ prepares: [TransactionStep], timeout: Duration)
         async throws(TriremeError) -> Decision
     {
-        let clock = Self.wallClock
+        let clock = Tasks.wallClock
         let result =
             prepares.contains(where: \.waitsInTurn)
             ? await rounds.runInTurn(header, timeout: timeout, prepares: prepares)
@@ -107,7 +107,7 @@ package final class Coordinator: Sendable {
             return .refused(refusal, shard: shard)
         case .forgotten, nil:
             // The shards would do the same a second later.
-            if result.verdict == nil { Task { [rounds] in await rounds.finish(header, timeout: .seconds(1)) } }
+            if result.verdict == nil { Tasks.start { [rounds] in await rounds.finish(header, timeout: .seconds(1)) } }
             proven.withLock { $0.subtract(header.members.map(\.shard)) }
             throw TriremeError(
                 .outcomeUnknown,
@@ -155,12 +155,5 @@ package final class Coordinator: Sendable {
             shares[owners[0], default: []].append(TransactionPart(index: index, bytes: command.bytes))
         }
         return shares.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
-    }
-
-    /// Only a first guess at the shards' time.
-    private static var wallClock: UInt64 {
-        var time = timespec()
-        clock_gettime(CLOCK_REALTIME, &time)
-        return UInt64(truncatingIfNeeded: time.tv_sec &* 1_000_000 &+ time.tv_nsec / 1_000)
     }
 }

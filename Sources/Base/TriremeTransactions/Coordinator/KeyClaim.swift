@@ -15,18 +15,21 @@ package struct KeyClaim {
     package mutating func wait(at shard: Int, until end: ContinuousClock.Instant) async -> Bool {
         if sent?.shard != shard { withdraw() }
         let (rounds, renewal) = (coordinator.rounds, Duration.microseconds(LockQueue.claimMicroseconds / 3))
-        guard .now < end, await coordinator.hasQueues([shard], timeout: max(.zero, end - .now)) else { return false }
-        while .now < end, !Task.isCancelled {
-            if sent.map({ $0.at + renewal <= .now }) ?? true {
-                sent = (shard, .now)
+        guard Tasks.now < end, await coordinator.hasQueues([shard], timeout: max(.zero, end - Tasks.now)) else {
+            return false
+        }
+        while Tasks.now < end, !Task.isCancelled {
+            if sent.map({ $0.at + renewal <= Tasks.now }) ?? true {
+                sent = (shard, Tasks.now)
                 guard
-                    let standing = try? await rounds.send(.claim(id, lock), to: shard, timeout: max(.zero, end - .now))
+                    let standing = try? await rounds.send(
+                        .claim(id, lock), to: shard, timeout: max(.zero, end - Tasks.now))
                 else {
                     return false
                 }
                 guard standing == .waiting else { return standing == .done }
             }
-            if await rounds.awaitTurn(of: id, at: shard, until: min(end, .now + renewal), isClaim: true) != nil {
+            if await rounds.awaitTurn(of: id, at: shard, until: min(end, Tasks.now + renewal), isClaim: true) != nil {
                 return true
             }
         }
@@ -36,7 +39,7 @@ package struct KeyClaim {
     /// The caller does not wait for that.
     package mutating func withdraw() {
         guard let shard = sent.take()?.shard else { return }
-        Task { [rounds = coordinator.rounds, id] in
+        Tasks.start { [rounds = coordinator.rounds, id] in
             _ = try? await rounds.send(.withdraw(id), to: shard, timeout: .seconds(1))
         }
     }

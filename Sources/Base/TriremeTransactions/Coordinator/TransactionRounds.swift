@@ -42,7 +42,7 @@ package struct TransactionRounds: Sendable {
     ) async -> Result {
         var count = VoteCount(header)
         var failure: TriremeError?
-        let end = ContinuousClock.now + timeout
+        let end = Tasks.now + timeout
         await withTaskGroup(of: (Int, TransactionStanding?, TriremeError?).self) { group in
             for (member, shard) in header.members.map(\.shard).enumerated() {
                 group.addTask { [step = first[member], question = count.question(for: member)] in
@@ -64,7 +64,7 @@ package struct TransactionRounds: Sendable {
     private func conclude(_ count: VoteCount, failure: TriremeError?) async -> Result {
         guard let verdict = count.verdict else { return Result(failure: failure) }
         // A caller that is cancelled still releases its locks.
-        let last = Task.isCancelled ? await Task { await lastRound(count) }.value : await lastRound(count)
+        let last = Task.isCancelled ? await Tasks.start { await lastRound(count) }.value : await lastRound(count)
         return Result(verdict: verdict == .forgotten ? last.verdict : verdict, failure: failure, outputs: last.outputs)
     }
 
@@ -73,9 +73,9 @@ package struct TransactionRounds: Sendable {
     /// - Parameter prepares: each member's `prepareInTurn`.
     func runInTurn(_ header: TransactionHeader, timeout: Duration, prepares: [TransactionStep]) async -> Result {
         var (count, failure) = (VoteCount(header), TriremeError?.none)
-        let end = ContinuousClock.now + timeout
+        let end = Tasks.now + timeout
         // The rest of the time is for leaving the queue.
-        let waitsUntil = ContinuousClock.now + min(Self.turnTimeout, timeout * 0.8)
+        let waitsUntil = Tasks.now + min(Self.turnTimeout, timeout * 0.8)
         var isOver = false
         for (member, shard) in header.members.map(\.shard).enumerated() {
             // A prepare that is never sent counts as a no.
@@ -90,7 +90,8 @@ package struct TransactionRounds: Sendable {
             }
             if standing == .waiting {
                 // In a task of its own, since a caller that is cancelled must still learn the vote.
-                (standing, error) = await Task { await vote(of: shard, question, then: question, until: end) }.value
+                (standing, error) = await Tasks.start { await vote(of: shard, question, then: question, until: end) }
+                    .value
                 if standing == .refused(.abandoned) { standing = .refused(.locked) }
             }
             standing.map { count.note($0, from: member) }
@@ -105,11 +106,12 @@ package struct TransactionRounds: Sendable {
     func awaitTurn(of id: TransactionHeader.ID, at shard: Int, until end: ContinuousClock.Instant, isClaim: Bool) async
         -> TransactionStanding?
     {
-        let begin = ContinuousClock.now
-        while .now < end, !Task.isCancelled {
+        let begin = Tasks.now
+        while Tasks.now < end, !Task.isCancelled {
             // So looking adds about a quarter to the wait.
-            try? await Task.sleep(for: min(max(begin.duration(to: .now) / 4, .microseconds(100)), .milliseconds(50)))
-            guard let answer = try? await ask(.standing(id), of: shard, .local, timeout: max(.zero, end - .now)),
+            try? await Tasks.sleep(
+                for: min(max(begin.duration(to: Tasks.now) / 4, .microseconds(100)), .milliseconds(50)))
+            guard let answer = try? await ask(.standing(id), of: shard, .local, timeout: max(.zero, end - Tasks.now)),
                 let standing = try? TransactionCoding.standings.decode(answer)
             else { continue }
             // A replica that lags knows nothing of a prepare yet.
@@ -147,13 +149,15 @@ package struct TransactionRounds: Sendable {
         var step = first
         while true {
             do {
-                return (try await send(step, to: shard, timeout: min(Self.stepTimeout, max(.zero, end - .now))), nil)
+                return (
+                    try await send(step, to: shard, timeout: min(Self.stepTimeout, max(.zero, end - Tasks.now))), nil
+                )
             } catch {
                 // The only prepare is gone, so the shard will never vote yes.
                 if step != question, Self.refusals.contains(error.code) { return (.refused(.abandoned), error) }
                 guard step != question || Self.passing.contains(error.code) else { return (nil, error) }
-                if step == question { try? await Task.sleep(for: .milliseconds(20)) }
-                guard !Task.isCancelled, .now < end else { return (nil, error) }
+                if step == question { try? await Tasks.sleep(for: .milliseconds(20)) }
+                guard !Task.isCancelled, Tasks.now < end else { return (nil, error) }
                 step = question
             }
         }

@@ -21,21 +21,21 @@ final class IdleWatch: Sendable {
     /// Returns what was found last, and asks again in the background. It sees all writes, and the reads of one replica.
     func areIdle() -> Bool {
         let (isDue, isIdle) = state.withLock { state in
-            let isDue = !state.isAsking && state.askedAt.map { .now >= $0 + Self.interval } != false
-            if isDue { (state.isAsking, state.askedAt) = (true, .now) }
+            let isDue = !state.isAsking && state.askedAt.map { Tasks.now >= $0 + Self.interval } != false
+            if isDue { (state.isAsking, state.askedAt) = (true, Tasks.now) }
             return (isDue, state.isIdle)
         }
-        if isDue { Task { await ask() } }
+        if isDue { Tasks.start { [self] in await ask() } }
         return isIdle
     }
 
     /// Takes one interval. Call it before ``areIdle()``.
     func findOut() async -> Bool {
         await ask()
-        try? await Task.sleep(for: Self.interval)
+        try? await Tasks.sleep(for: Self.interval)
         await ask()
         return state.withLock { state in
-            state.askedAt = .now
+            state.askedAt = Tasks.now
             return state.isIdle
         }
     }

@@ -54,7 +54,7 @@ package struct Mover: Sendable {
         async throws(TriremeError) -> MoveProgress
     {
         guard rounds.router.atlas[target] != nil else { throw rounds.router.map.unknown(target) }
-        var (progress, movedAt) = (earlier, ContinuousClock.now)
+        var (progress, movedAt) = (earlier, Tasks.now)
         progress.copiedBytes = 0
         var (source, longAttempts, watch) = (Int?.none, 0, IdleWatch([], rounds))
         var size = ChunkSize(isStreamed: false, canBeLean: false)
@@ -75,13 +75,13 @@ package struct Mover: Sendable {
                 guard progress.stuck.isEmpty else { throw Self.tooLarge(progress.stuck) }
                 return progress
             }
-            let (own, begin) = (left.filter { $0.owner == owner }.map(\.range), ContinuousClock.now)
+            let (own, begin) = (left.filter { $0.owner == owner }.map(\.range), Tasks.now)
             // An attempt that has copied for long is no stall, unless that happens again and again.
             func hasTime() -> Bool {
-                if .now > begin + Self.stallTimeout / 2, longAttempts < 2 {
-                    (movedAt, longAttempts) = (.now, longAttempts + 1)
+                if Tasks.now > begin + Self.stallTimeout / 2, longAttempts < 2 {
+                    (movedAt, longAttempts) = (Tasks.now, longAttempts + 1)
                 }
-                return .now < movedAt + Self.stallTimeout
+                return Tasks.now < movedAt + Self.stallTimeout
             }
             do throws(TriremeError) {
                 try Self.checkCancellation()
@@ -90,7 +90,9 @@ package struct Mover: Sendable {
                     let isStreamed = try await canStream(from: owner)
                     let canBeLean = isStreamed ? try await haveLeanStreams([owner, target]) : false
                     if !isStreamed { try await survey(KeyRanges(own), at: owner) }
-                    (source, movedAt, size) = (owner, .now, ChunkSize(isStreamed: isStreamed, canBeLean: canBeLean))
+                    (source, movedAt, size) = (
+                        owner, Tasks.now, ChunkSize(isStreamed: isStreamed, canBeLean: canBeLean)
+                    )
                     watch = IdleWatch([owner, target], rounds)
                     if canBeLean, own.count > size.count {
                         let first = KeyRanges(own.prefix(size.count))
@@ -111,22 +113,22 @@ package struct Mover: Sendable {
                     .run()
                 let isAvoided = size.note(result, ofRanges: chunk.count, isIdle: watch.areIdle())
                 switch result {
-                case .refused where isAvoided, .needsPlainStream: movedAt = .now
+                case .refused where isAvoided, .needsPlainStream: movedAt = Tasks.now
                 case .moved(let bytes, let frozen):
                     progress.note(ranges: chunk.count, bytes: bytes, frozen: frozen)
-                    (movedAt, longAttempts) = (.now, 0)
+                    (movedAt, longAttempts) = (Tasks.now, 0)
                 case .refused(.busy, _):
                     progress.obstacle = "other ranges are leaving shard \(owner)"
-                    try? await Task.sleep(for: .milliseconds(100))
-                    movedAt = .now
+                    try? await Tasks.sleep(for: .milliseconds(100))
+                    movedAt = Tasks.now
                 case .refused(.tooLarge, _):
-                    (progress.stuck, movedAt) = (KeyRanges(spans: progress.stuck.spans + chunk.spans), .now)
+                    (progress.stuck, movedAt) = (KeyRanges(spans: progress.stuck.spans + chunk.spans), Tasks.now)
                 case .refused(let refusal, let shard):
                     if case .moved(let runs) = refusal { rounds.router.atlas.learn(runs) }
                     let (error, mayPass) = refusal.explanation(of: "the move of \(chunk.brief)", at: shard)
                     guard mayPass, hasTime() else { throw error }
                     progress.obstacle = error.message
-                    try? await Task.sleep(for: .milliseconds(100))
+                    try? await Tasks.sleep(for: .milliseconds(100))
                 }
             } catch {
                 guard TransactionRounds.passing.contains(error.code), !Task.isCancelled, hasTime()
@@ -137,7 +139,7 @@ package struct Mover: Sendable {
                         cause: error)
                 }
                 progress.obstacle = error.message
-                try? await Task.sleep(for: .milliseconds(200))
+                try? await Tasks.sleep(for: .milliseconds(200))
             }
         }
     }
@@ -178,7 +180,7 @@ package struct Mover: Sendable {
     private func checkHasRoom(for ranges: KeyRanges) async throws(TriremeError) {
         guard let free = try await rounds.sizes(of: target)?.roomBytes else { return }
         var needed = 0
-        for source in Set(ranges.all.map(rounds.router.atlas.owner)).subtracting([target]) {
+        for source in Set(ranges.all.map(rounds.router.atlas.owner)).subtracting([target]).sorted() {
             needed += await bytes(of: ranges, at: source)
         }
         guard needed > free else { return }

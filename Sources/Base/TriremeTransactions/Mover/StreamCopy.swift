@@ -49,17 +49,18 @@ struct StreamCopy {
 
     /// Copies until the target has all that the source had at the last read. After a freeze that is all there is ◆.
     mutating func catchUp(isFrozen: Bool) async throws(TriremeError) -> Transfer.Result? {
-        var (progress, triedSince) = (StreamProgress(rangeBytes: stream.bytes), ContinuousClock.now)
+        var (progress, triedSince) = (StreamProgress(rangeBytes: stream.bytes), Tasks.now)
         while true {
-            let (begin, before) = (ContinuousClock.now, bytes)
+            let (begin, before) = (Tasks.now, bytes)
             do {
                 if let refusal = try await copyPiece(bytes: isFrozen ? StreamPace.bytesMaximum : pace.pieceBytes) {
                     return refusal
                 }
             } catch {
                 // A read and a fragment may both be repeated, and an election must not cost the whole copy.
-                guard !isFrozen, TransactionRounds.passing.contains(error.code), .now < triedSince + Self.retryTimeout,
-                    (try? await Task.sleep(for: .milliseconds(50))) != nil
+                guard !isFrozen, TransactionRounds.passing.contains(error.code),
+                    Tasks.now < triedSince + Self.retryTimeout,
+                    (try? await Tasks.sleep(for: .milliseconds(50))) != nil
                 else { throw error }
                 let silent = unconfirmed == nil ? stream.request.source : stream.request.target
                 terms.tell(bytes, "shard \(silent) does not answer: check that it has its quorum")
@@ -67,14 +68,14 @@ struct StreamCopy {
             }
             if !isFrozen { confirmChanges() }
             guard backlog > 0 || !cursor.hasSeenAll else { return nil }
-            triedSince = .now
-            guard progress.goesOn(at: cursor, backlog: backlog, copiedBytes: bytes, now: .now) else {
+            triedSince = Tasks.now
+            guard progress.goesOn(at: cursor, backlog: backlog, copiedBytes: bytes, now: Tasks.now) else {
                 return .refused(.outrun, shard: stream.request.source)
             }
             guard !Task.isCancelled else { throw .moveIsCancelled }
-            let pause = isFrozen ? .zero : pause(afterBytes: bytes - before, took: begin.duration(to: .now))
+            let pause = isFrozen ? .zero : pause(afterBytes: bytes - before, took: begin.duration(to: Tasks.now))
             readsAhead = !isFrozen && pause == .zero
-            if pause > .zero { try? await Task.sleep(for: pause) }
+            if pause > .zero { try? await Tasks.sleep(for: pause) }
         }
     }
 
@@ -121,7 +122,7 @@ struct StreamCopy {
         guard let piece = try? await Self.read(stream, from: start, bytes: wanted, rounds) else { return }
         readAhead = (piece, nil)
         guard sendsAhead, case .piece(let contents, _, _) = piece else { return }
-        readAhead?.isTaken = Task { [stream, rounds] in
+        readAhead?.isTaken = Tasks.start { [stream, rounds] in
             if case .success(nil) = await Self.send(contents, as: number, of: stream, unless: nil, rounds) {
                 true
             } else {
@@ -159,7 +160,7 @@ struct StreamCopy {
     private mutating func confirmChanges() {
         guard cursor.changes >= confirmed + Self.confirmBytes else { return }
         confirmed = cursor.changes
-        Task { [rounds, stream, confirmed] in
+        Tasks.start { [rounds, stream, confirmed] in
             _ = try? await rounds.send(.confirm(stream, changes: confirmed), to: stream.request.source)
         }
     }

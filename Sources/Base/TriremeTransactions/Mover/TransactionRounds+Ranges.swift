@@ -105,9 +105,9 @@ extension TransactionRounds {
 
     /// Waits until the shard has no hand-over of these ranges open. The atlas then knows which of them it has.
     package func awaitHandOvers(of ranges: KeyRanges, at shard: Int) async throws(TriremeError) {
-        let end = ContinuousClock.now + Transfer.stepTimeout * 2
+        let end = Tasks.now + Transfer.stepTimeout * 2
         while try await learnRanges(of: shard, timeout: Transfer.stepTimeout)?.undecided.overlaps(ranges) == true {
-            guard .now < end, (try? await Task.sleep(for: .milliseconds(20))) != nil else {
+            guard Tasks.now < end, (try? await Tasks.sleep(for: .milliseconds(20))) != nil else {
                 throw TriremeError(
                     .outcomeUnknown,
                     "shard \(shard) has voted for a hand-over, which stays open until the other shard answers: check that all shards run"

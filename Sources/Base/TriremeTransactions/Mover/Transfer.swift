@@ -25,7 +25,7 @@ struct Transfer: Sendable {
     }
 
     func run() async throws(TriremeError) -> Result {
-        let keepers = [request.source, request.target].map { shard in Task { await keep(at: shard) } }
+        let keepers = [request.source, request.target].map { shard in Tasks.start { await keep(at: shard) } }
         defer { for keeper in keepers { keeper.cancel() } }
         do {
             let result = try await attempt()
@@ -39,7 +39,7 @@ struct Transfer: Sendable {
     }
 
     private func keep(at shard: Int) async {
-        while (try? await Task.sleep(for: Self.keepInterval)) != nil {
+        while (try? await Tasks.sleep(for: Self.keepInterval)) != nil {
             _ = try? await rounds.send(.keep(request.id), to: shard)
         }
     }
@@ -47,7 +47,7 @@ struct Transfer: Sendable {
     /// In tasks of their own, so that a mover that is cancelled leaves nothing frozen.
     private func abandon() async {
         let tasks = [request.source, request.target].map { shard in
-            Task { _ = try? await rounds.send(.move(.abandon(request.id)), to: shard, timeout: .seconds(1)) }
+            Tasks.start { _ = try? await rounds.send(.move(.abandon(request.id)), to: shard, timeout: .seconds(1)) }
         }
         for task in tasks { await task.value }
     }
@@ -56,7 +56,7 @@ struct Transfer: Sendable {
         // A target that is down must not cost the ranges a freeze.
         try await rounds.learnRanges(of: request.target, timeout: Self.stepTimeout)
         guard let terms else { return try await freeze(after: nil, waitingAtMost: .zero) }
-        let begin = ContinuousClock.now
+        let begin = Tasks.now
         let standing = try await rounds.send(terms.isLean ? .beginLean(request) : .begin(request), to: request.source)
         guard case .streaming(let stream) = standing else { return .refused(standing.refusal, shard: request.source) }
         var ahead = StreamCopy(stream, through: rounds, terms)
@@ -69,7 +69,7 @@ struct Transfer: Sendable {
             return .needsPlainStream
         }
         if let refusal { return refusal }
-        return try await freeze(after: ahead, waitingAtMost: begin.duration(to: .now) * 2)
+        return try await freeze(after: ahead, waitingAtMost: begin.duration(to: Tasks.now) * 2)
     }
 
     /// - Parameter patience: how long a backup is worth waiting for, since the copy so far would be lost.
@@ -77,11 +77,11 @@ struct Transfer: Sendable {
         -> Result
     {
         let (start, step): (ContinuousClock.Instant, TransactionStep) = (
-            .now, copied.map { .stream(.freeze($0.stream)) } ?? .move(.freeze(request))
+            Tasks.now, copied.map { .stream(.freeze($0.stream)) } ?? .move(.freeze(request))
         )
         var (ahead, pausedAt) = (copied, start)
         while true {
-            let begin = ContinuousClock.now
+            let begin = Tasks.now
             switch try await rounds.send(named: step, to: request.source) {
             case .frozen(let move):
                 if let refusal = try await ahead?.catchUp(isFrozen: true) { return refusal }
@@ -89,10 +89,10 @@ struct Transfer: Sendable {
                 return try await handOver(move, after: ahead, frozenAt: begin)
             // The ranges take no new locks meanwhile.
             case .refused(.locked) where begin < pausedAt + Self.lockTimeout && !Task.isCancelled:
-                try? await Task.sleep(for: .milliseconds(2))
+                try? await Tasks.sleep(for: .milliseconds(2))
             case .refused(.paused) where begin < start + patience && !Task.isCancelled:
-                try? await Task.sleep(for: .milliseconds(20))
-                pausedAt = .now
+                try? await Tasks.sleep(for: .milliseconds(20))
+                pausedAt = Tasks.now
             case let standing: return .refused(standing.refusal, shard: request.source)
             }
             if let refusal = try await ahead?.catchUp(isFrozen: false) { return refusal }
@@ -145,13 +145,13 @@ struct Transfer: Sendable {
             }
             guard case .refused(let refusal, let shard) = try await decide(header, prepares) else {
                 rounds.router.atlas.learn(move.runs)
-                return .moved(bytes: move.bytes + (ahead?.bytes ?? 0), frozen: begin.duration(to: .now))
+                return .moved(bytes: move.bytes + (ahead?.bytes ?? 0), frozen: begin.duration(to: Tasks.now))
             }
             result = .refused(refusal, shard: shard)
             switch refusal {
             case .untimely: continue
             case .early(let microseconds) where microseconds < 500_000:
-                try? await Task.sleep(for: .microseconds(microseconds + 1))
+                try? await Tasks.sleep(for: .microseconds(microseconds + 1))
             default: return result
             }
         }

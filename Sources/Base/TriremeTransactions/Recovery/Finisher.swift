@@ -43,7 +43,7 @@ package final class Finisher: Sendable {
 
     package func beginReview(at replica: some RecoveringReplica, _ rounds: TransactionRounds) {
         guard !state.withLock({ exchange(&$0.isReviewing, with: true) }) else { return }
-        Task {
+        Tasks.start { [self] in
             await review(replica, rounds)
             state.withLock { $0.isReviewing = false }
         }
@@ -54,16 +54,18 @@ package final class Finisher: Sendable {
         let isFirst = replica.isSequencer
         await streams.review(rounds, at: replica, isFirst: isFirst)
         for header in overdue(in: backlog, after: .seconds(isFirst ? 1 : 3), time: replica.agreedTime) {
-            Task { await finish(header, rounds) }
+            Tasks.start { [self] in await finish(header, rounds) }
         }
         for trace in state.withLock({ $0.traces.stalled(among: backlog.moves, after: .seconds(isFirst ? 1.5 : 3)) }) {
-            Task { _ = try? await rounds.send(.move(.abandon(trace.id)), to: shard, timeout: Self.timeout) }
+            Tasks.start { [self] in
+                _ = try? await rounds.send(.move(.abandon(trace.id)), to: shard, timeout: Self.timeout)
+            }
         }
         guard let now = replica.agreedTime, let dueAt = backlog.dueAt, now > dueAt,
             isFirst || now - dueAt > TransactionHeader.lifeMicroseconds,
             !state.withLock({ exchange(&$0.isSweeping, with: true) })
         else { return }
-        Task {
+        Tasks.start { [self] in
             await sweep(backlog, before: now, rounds)
             state.withLock { $0.isSweeping = false }
         }
@@ -72,7 +74,7 @@ package final class Finisher: Sendable {
     /// - Parameter time: the shard's.
     private func overdue(in backlog: TransactionBacklog, after age: Duration, time: UInt64?) -> [TransactionHeader] {
         state.withLock { state in
-            let (former, now) = (exchange(&state.watched, with: [:]), ContinuousClock.now)
+            let (former, now) = (exchange(&state.watched, with: [:]), Tasks.now)
             // A dead coordinator may have more in the queue, and each votes when the one before is finished. Those get one review, and no more.
             let isClearingUp = state.tookOverAt.map { now < $0 + .seconds(1) } == true
             return backlog.prepared.filter { header in
@@ -88,7 +90,7 @@ package final class Finisher: Sendable {
     }
 
     private func finish(_ header: TransactionHeader, _ rounds: TransactionRounds) async {
-        let begin = ContinuousClock.now
+        let begin = Tasks.now
         let failure = await rounds.finish(header, timeout: Self.timeout)
         state.withLock { if $0.watched[header.id] != nil { $0.watched[header.id] = Watched(since: begin) } }
         guard let failure else { return }
@@ -122,8 +124,8 @@ package final class Finisher: Sendable {
     private func warn(_ consequence: String, _ failure: TriremeError) {
         guard failure.code != .stopped else { return }
         let isDue = state.withLock { state in
-            guard state.warnedAt.map({ $0 + .seconds(30) <= .now }) ?? true else { return false }
-            state.warnedAt = .now
+            guard state.warnedAt.map({ $0 + .seconds(30) <= Tasks.now }) ?? true else { return false }
+            state.warnedAt = Tasks.now
             return true
         }
         if isDue { log("transactions: \(consequence) (\(failure))") }

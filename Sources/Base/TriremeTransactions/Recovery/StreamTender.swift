@@ -22,12 +22,14 @@ final class StreamTender: Sendable {
         guard let report = try? await rounds.streams(of: shard, .local) else { return }
         // Only a frozen range makes anybody wait, and the finisher thaws that sooner.
         for trace in state.withLock({ $0.traces.stalled(among: report.traces, after: .seconds(isFirst ? 4 : 6)) }) {
-            Task { _ = try? await rounds.send(.move(.abandon(trace.id)), to: shard, timeout: Self.timeout) }
+            Tasks.start { [self] in
+                _ = try? await rounds.send(.move(.abandon(trace.id)), to: shard, timeout: Self.timeout)
+            }
         }
         if !report.awaited.isEmpty, let free = replica.freeMemoryBytes {
             for stream in report.awaited where stream.bytes > free - Self.reserveBytes {
                 warn("ranges: this host declines a move, since it has only \(free >> 20) MiB of free memory")
-                Task { _ = try? await rounds.send(.decline(stream.id, freeBytes: free), to: shard) }
+                Tasks.start { [self] in _ = try? await rounds.send(.decline(stream.id, freeBytes: free), to: shard) }
             }
         }
         let begins = state.withLock { state in
@@ -35,17 +37,17 @@ final class StreamTender: Sendable {
                 .isEmpty
             return report.clearing != nil && (isFirst || isStalled) && !exchange(&state.isClearing, with: true)
         }
-        if begins { Task { await clear(rounds) } }
+        if begins { Tasks.start { [self] in await clear(rounds) } }
     }
 
     private func clear(_ rounds: TransactionRounds) async {
         let watch = IdleWatch([shard], rounds)
-        while case let begin = ContinuousClock.now, (try? await rounds.send(.clear, to: shard)) == .waiting {
+        while case let begin = Tasks.now, (try? await rounds.send(.clear, to: shard)) == .waiting {
             if watch.areIdle() {
                 _ = try? await rounds.sendAll(
                     Array(repeating: .stream(.clear), count: Transfer.piecesInFlight), to: shard)
             } else {
-                try? await Task.sleep(for: StreamPace.pause(after: begin.duration(to: .now)))
+                try? await Tasks.sleep(for: StreamPace.pause(after: begin.duration(to: Tasks.now)))
             }
         }
         state.withLock { $0.isClearing = false }

@@ -6,7 +6,10 @@ package struct TransactionHeader: Sendable, Equatable {
     package struct ID: Sendable, Hashable {
         package let number: UInt128
         package init(_ number: UInt128) { self.number = number }
-        package static func random() -> ID { ID(.random(in: .min ... .max)) }
+        package static func random() -> ID {
+            var dice = Tasks.Dice()
+            return ID(.random(in: .min ... .max, using: &dice))
+        }
     }
     package struct Member: Sendable, Equatable {
         package let shard: Int

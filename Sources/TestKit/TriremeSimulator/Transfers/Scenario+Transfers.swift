@@ -4,6 +4,9 @@ package struct TransferCounts: Sendable {
     var committed: Int = 0
     var aborted: Int = 0
     var forgotten: Int = 0
+    var unknown: Int = 0
+    var movedRanges: Int = 0
+    var killedHosts: Int = 0
     var finished: Int = 0
     var locked: Int = 0
     var waits: Int = 0
@@ -26,9 +29,11 @@ extension Situations {
         ("commands at a lock", \.transfers.locked), ("commands redirected", \.transfers.redirected),
         ("moves", \.transfers.moves), ("hand-overs refused", \.transfers.refusedMoves),
         ("moves abandoned", \.transfers.abandonedMoves), ("shards restarted", \.transfers.kills),
-        ("looks at a queue", \.transfers.waits), ("shards cut off", \.transfers.partitions),
+        ("prepares in a queue", \.transfers.waits), ("shards cut off", \.transfers.partitions),
         ("backups in a pause", \.transfers.backups), ("moves in a stream", \.transfers.streams),
         ("pieces in a freeze", \.transfers.lateChanges), ("pipelines", \.transfers.pipelines),
+        ("outcomes unknown", \.transfers.unknown), ("ranges moved by Mover", \.transfers.movedRanges),
+        ("hosts killed", \.transfers.killedHosts),
     ]
 }
 

@@ -10,14 +10,17 @@ final class TransferNetwork {
     var hasFaults: Bool = true
     /// What is sent to this shard waits.
     var isolated: Int?
+    /// Messages in a turn. Where they are few, operations meet each other and the faults. Where they are many, long ones get to their end.
+    let speed: Int
     private let lossInterval: Int
     private let trace: Trace
     private var ids: UInt128 = 0
     private var pending: [(shard: Int?, action: () throws -> Void)] = []
+    private var local: [() throws -> Void] = []
 
     init(_ shards: [any TransferShard], seed: UInt64, trace: Trace) {
         (self.shards, self.trace, random) = (shards, trace, CoreRandom(seed: seed))
-        lossInterval = random.pick([12, 40, 200])
+        (lossInterval, speed) = (random.pick([12, 40, 200]), random.pick([1, 3, 6]))
     }
 
     func draw(_ count: Int) -> Int { random.between(0, count - 1) }
@@ -34,9 +37,16 @@ final class TransferNetwork {
         return TransactionHeader(id: newID().counted, members: members, commandCount: commands)
     }
 
+    var pendingCount: Int { pending.count }
+
+    /// - Parameter isLocal: the host's own replica answers it, within this turn.
     func request<Answer>(
-        _ shard: Int, _ body: @escaping (any TransferShard) throws -> Answer, then: @escaping (Answer) throws -> Void
+        _ shard: Int, isLocal: Bool = false, _ body: @escaping (any TransferShard) throws -> Answer,
+        then: @escaping (Answer) throws -> Void
     ) {
+        guard !isLocal || shard == isolated else {
+            return local.append { [unowned self] in try then(body(shards[shard])) }
+        }
         guard !isLost else { return }
         let action = { [unowned self] in
             let answer = try body(shards[shard])
@@ -46,8 +56,9 @@ final class TransferNetwork {
     }
 
     func send(_ step: TransactionStep, to shard: Int, then: @escaping (TransactionStanding) throws -> Void = { _ in }) {
-        let body = { [trace] (target: any TransferShard) in
+        let body = { [unowned self] (target: any TransferShard) in
             let standing = try target.execute(step)
+            if standing == .waiting, step.waitsInTurn { counts.waits += 1 }
             trace.note(
                 target.now * 1_000, nil, "shard \(shard): \("\(step)".prefix(300)) → \("\(standing)".prefix(100))")
             return standing
@@ -60,7 +71,7 @@ final class TransferNetwork {
         }
     }
 
-    /// Both rounds. Without prepares it is a finisher.
+    /// Both rounds, for the actors that misbehave. Without prepares it is a finisher.
     func decide(
         _ header: TransactionHeader, prepares: [TransactionStep]?, then: @escaping (VoteCount.Verdict) throws -> Void
     ) {
@@ -81,28 +92,11 @@ final class TransferNetwork {
         }
     }
 
-    /// Prepares one shard after the other. A coordinator that tires of a queue asks, and so leaves it.
-    func decideInTurn(
-        _ count: VoteCount, prepares: [TransactionStep], from member: Int = 0,
-        then: @escaping (VoteCount.Verdict) throws -> Void
-    ) {
-        let (header, shard) = (count.header, count.header.members[member].shard)
-        func note(_ standing: TransactionStanding) throws {
-            if standing == .waiting || standing == .done {
-                counts.waits += 1
-                guard draw(8) > 0 else { return send(count.question(for: member), to: shard, then: note) }
-                return request(
-                    shard, { try TransactionCoding.standings.decode($0.read(.standing(header.id))) }, then: note)
-            }
-            var count = count
-            count.note(standing, from: member)
-            guard let verdict = count.verdict else {
-                return decideInTurn(count, prepares: prepares, from: member + 1, then: then)
-            }
-            for (member, step) in count.lastSteps { send(step, to: header.members[member].shard) }
-            try then(verdict)
-        }
-        send(prepares[member], to: shard, then: note)
+    /// Returns whether there were any.
+    func answerLocalReads() throws -> Bool {
+        let reads = exchange(&local, with: [])
+        for read in reads { try read() }
+        return !reads.isEmpty
     }
 
     /// The oldest message mostly stays behind.
@@ -111,5 +105,6 @@ final class TransferNetwork {
         guard !open.isEmpty else { return }
         try pending.remove(at: open[max(draw(open.count), draw(open.count))]).action()
     }
-    func deliverAll() throws { while !pending.isEmpty { try pending.removeFirst().action() } }
+    /// Drops what was not delivered, since that refers to the hosts.
+    func end() { (pending, local) = ([], []) }
 }

@@ -4,9 +4,11 @@ import TriremeRequests
 import TriremeTyped
 import TriremeWire
 
-/// The state machines and the count of the votes are the production ones. The actors are its own, and less careful than the production ones.
+/// The state machines, coordinators, movers and finishers are the production ones. One more mover and one more finisher misbehave on purpose.
 final class TransferRun {
     private static let turns: Int = 2_500
+    private static let turnTime: Duration = .milliseconds(3)
+    private static let healingRounds: Int = 30
     private static let ranges: [Int] = SimulatedBank.numbers.map { ShardKey($0).range }
 
     private let seed: UInt64
@@ -14,14 +16,16 @@ final class TransferRun {
     private let wires: ServiceWires<SimulatedBank> = SimulatedBank.wires
     private let network: TransferNetwork
     private var history: TransferHistory = TransferHistory()
-    /// What each of some routers has learnt.
-    private var hints: [RangePlaces] = .init(repeating: RangePlaces(), count: 3)
+    private let tasks: SimulatedTasks
+    private var hosts: [SimulatedHost]
     private var turn: Int = 0
     private var fault: String?
 
     private init(seed: UInt64, trace: Trace, shards: [any TransferShard]) {
         (self.seed, self.trace) = (seed, trace)
         network = TransferNetwork(shards, seed: mixed(0x7472_616E, seed), trace: trace)
+        tasks = SimulatedTasks(seed: mixed(0x7461_736B, seed))
+        hosts = shards.map { [network, tasks] _ in SimulatedHost(network, tasks) }
     }
 
     /// - Parameter engines: `nil` for lists.
@@ -44,7 +48,15 @@ final class TransferRun {
 
     /// Returns the first broken promise.
     private func run() throws -> String? {
-        while turn < Self.turns, fault == nil { try takeTurn() }
+        defer {
+            for host in hosts { host.kill() }
+            tasks.runToEnd()
+            network.end()
+        }
+        while turn < Self.turns, fault == nil {
+            try takeTurn()
+            try runHosts()
+        }
         if fault == nil { try heal() }
         for shard in network.shards {
             trace.fold(try TriremeWire.Wire<[Int: SimulatedBank.Account]>().digest(of: shard.accounts))
@@ -54,14 +66,17 @@ final class TransferRun {
 
     private func takeTurn() throws {
         turn += 1
-        let (shard, router) = (network.draw(3), network.draw(hints.count))
+        let (shard, router) = (network.draw(3), network.draw(hosts.count))
         switch network.draw(400) {
         case 0..<14: transfer(by: router)
         case 14..<30: useOneAccount(by: router)
         case 30..<34: writeInPipeline(by: router)
         case 34..<42: move(by: router, to: shard)
-        case 42..<52: try finish(at: shard, abandons: network.draw(3) == 0)
-        case 52..<60: try sweep(at: shard)
+        case 42..<46: try meddle(at: shard, abandons: network.draw(3) == 0)
+        case 46..<59: hosts[shard].review(shard: shard, isSequencer: router != 0)
+        case 59:
+            network.counts.killedHosts += 1
+            restart(host: router)
         case 60..<63: try network.shards[shard].pass(microseconds: UInt64(network.draw(4_000_000)))
         case 63..<75:
             let latest = network.shards.map(\.now).max() ?? 0
@@ -73,13 +88,17 @@ final class TransferRun {
             network.isolated = network.isolated == nil && network.draw(3) == 0 ? shard : nil
             network.counts.partitions += network.isolated == nil ? 0 : 1
         case 81: if network.draw(2) == 0 { backUp() }
-        default: try network.deliverOne()
+        default:
+            // The hosts repeat what has timed out, so a queue that grew would never shrink.
+            for _ in 0..<network.speed + network.pendingCount / 16 {
+                try network.deliverOne()
+                tasks.run()
+            }
         }
     }
 
-    /// Shard 2 was added, and has no ranges at first.
     private func owner(of account: Int, by router: Int) -> Int {
-        hints[router][Self.ranges[account]]?.shard ?? account % 2
+        hosts[router].atlas.owner(ofRange: Self.ranges[account])
     }
 
     // MARK: Clients
@@ -89,41 +108,31 @@ final class TransferRun {
         for account in (0..<3).map({ _ in network.draw(Self.ranges.count) }) where !accounts.contains(account) {
             accounts.append(account)
         }
-        let (onlyReads, isInTurn) = (network.draw(4) == 0, network.draw(2) == 0)
-        let written = onlyReads ? [] : accounts
-        let (number, amount, owners) = (
-            history.operations.count, onlyReads ? 0 : network.draw(60), accounts.map { owner(of: $0, by: router) }
-        )
+        let (number, onlyReads) = (history.operations.count, network.draw(4) == 0)
+        let (written, amount) = onlyReads ? ([], 0) : (accounts, network.draw(60))
         let commands = accounts.enumerated().map { index, account in
             let change = SimulatedBank.Change(
                 account: account, amount: index == 0 ? -amount * (accounts.count - 1) : amount, author: number,
                 onlyReads: onlyReads)
-            return TransactionPart(index: index, bytes: wires.command.encode(change))
-        }
-        let header = network.header(for: Set(owners).sorted(), commands: commands.count)
-        let prepares = header.members.enumerated().map { place, member in
-            let own = commands.filter { owners[$0.index] == member.shard }
-            return isInTurn
-                ? TransactionStep.prepareInTurn(header, member: place, commands: own)
-                : .prepare(header, member: place, commands: own)
+            return Coordinator.Command(
+                ranges: [Self.ranges[account]], bytes: wires.command.encode(change), mayWrite: !onlyReads)
         }
         history.operations.append(.init(begin: turn, written: written))
-        let then: (VoteCount.Verdict) throws -> Void = { [unowned self] verdict in
-            switch verdict {
-            case .commit(let replies):
+        hosts[router].transact(commands) { [unowned self] result in
+            switch result {
+            case .success(.committed(let replies, _)):
                 network.counts.committed += 1
-                let seen = Dictionary(uniqueKeysWithValues: zip(accounts, try replies.map(wires.reply.decode)))
+                let counts: [Int] = replies.compactMap { try? wires.reply.decode($0) }
+                if counts.count != accounts.count { fault = fault ?? "operation \(number) has got wrong replies" }
                 history.operations[number] = .init(
-                    begin: history.operations[number].begin, end: turn, written: written, seen: seen, hasEffect: true)
-            case .abort(let refusal, _):
+                    begin: history.operations[number].begin, end: turn, written: written,
+                    seen: Dictionary(uniqueKeysWithValues: zip(accounts, counts)), hasEffect: true)
+            case .failure(let error) where error.code == .outcomeUnknown: network.counts.unknown += 1
+            case .success(.declined), .failure:
                 network.counts.aborted += 1
                 history.operations[number].hasEffect = false
-                if case .moved(let runs) = refusal { hints[router].merge(runs) }
-            case .forgotten: network.counts.forgotten += 1
             }
         }
-        guard isInTurn else { return network.decide(header, prepares: prepares, then: then) }
-        network.decideInTurn(VoteCount(header), prepares: prepares, then: then)
     }
 
     private func useOneAccount(by router: Int) {
@@ -147,7 +156,7 @@ final class TransferRun {
                 if network.draw(4) == 0 { network.send(claim, to: owner(of: account, by: router)) }
             case .moved(let run):
                 network.counts.redirected += 1
-                hints[router].merge([run])
+                hosts[router].atlas.learn([run])
             case nil:
                 (history.operations[number].seen, history.operations[number].end) = (
                     [account: try wires.reply.decode(reply)], turn
@@ -178,49 +187,46 @@ final class TransferRun {
 
     private func move(by router: Int, to target: Int) {
         let accounts = (0..<3).map { _ in network.draw(Self.ranges.count) }
+        guard network.draw(3) > 0 else {
+            return hosts[router].move(KeyRanges(accounts.map { Self.ranges[$0] }), to: target) { [unowned self] in
+                network.counts.movedRanges += (try? $0.get())?.movedRanges ?? 0
+            }
+        }
         let source = owner(of: accounts[0], by: router)
         guard source != target else { return }
         let ranges = KeyRanges(accounts.filter { owner(of: $0, by: router) == source }.map { Self.ranges[$0] })
         let request = RangeMove.Request(id: network.newID(), source: source, target: target, ranges: ranges)
-        TransferMover(request, on: network) { [unowned self] in hints[router].merge($0) }.begin(
+        TransferMover(request, on: network) { [unowned self] in hosts[router].atlas.learn($0) }.begin(
             streams: network.draw(4) > 0)
     }
 
     // MARK: Hosts
 
-    private func finish(at shard: Int, abandons: Bool) throws {
+    /// A finisher that waits for nothing, so it often meets a coordinator or a mover that is still at work.
+    private func meddle(at shard: Int, abandons: Bool) throws {
         let backlog = try network.shards[shard].backlog
         for header in backlog.prepared {
             network.decide(header, prepares: nil) { [unowned self] in
                 if case .commit = $0 { network.counts.finished += 1 }
+                if case .forgotten = $0 { network.counts.forgotten += 1 }
             }
         }
-        let streams = try network.shards[shard].streams
-        if streams.clearing != nil { network.send(.stream(.clear), to: shard) }
-        for trace in backlog.moves + streams.traces where abandons {
+        for trace in try backlog.moves + network.shards[shard].streams.traces where abandons {
             network.counts.abandonedMoves += 1
             network.send(.move(.abandon(trace.id)), to: shard)
         }
     }
 
-    private func sweep(at shard: Int) throws {
-        let backlog = try network.shards[shard].backlog
-        sweep(
-            TransactionSweep(of: backlog, before: network.shards[shard].now), at: shard, asking: backlog.partners[...])
+    private func restart(host: Int) {
+        hosts[host].kill()
+        hosts[host] = SimulatedHost(network, tasks)
     }
-    private func sweep(_ sweep: TransactionSweep, at shard: Int, asking partners: ArraySlice<Int>) {
-        guard let partner = partners.first else { return network.send(.forget(sweep), to: shard) }
-        // A partner that does not answer in time is left out.
-        guard !network.hasFaults || network.draw(8) > 0 else {
-            return self.sweep(sweep, at: shard, asking: partners.dropFirst())
-        }
-        network.request(partner) {
-            try $0.backlog
-        } then: { [unowned self] backlog in
-            var sweep = sweep
-            sweep.note(backlog, of: partner, for: shard)
-            self.sweep(sweep, at: shard, asking: partners.dropFirst())
-        }
+
+    /// Lets the hosts' time follow that of the shards, and runs their tasks.
+    private func runHosts() throws {
+        let latest: UInt64 = max(tasks.wallClock, network.shards.map(\.now).max() ?? 0)
+        tasks.pass(Self.turnTime + .microseconds(latest - exchange(&tasks.wallClock, with: latest)))
+        repeat { tasks.run() } while try network.answerLocalReads()
     }
 
     /// Pauses all shards, waits until each is drained, copies them one by one, and checks the copies if the pause has held.
@@ -271,21 +277,26 @@ final class TransferRun {
         }
     }
 
+    /// All coordinators and movers die. The production finishers alone have to clear up.
     private func heal() throws {
         (network.hasFaults, network.isolated) = (false, nil)
-        for _ in 0..<8 {
-            try network.deliverAll()
+        for host in hosts.indices { restart(host: host) }
+        var isClean: Bool = false
+        for _ in 0..<Self.healingRounds where !isClean {
             for shard in network.shards.indices {
                 try network.shards[shard].pass(microseconds: 10_000_000)
-                try finish(at: shard, abandons: true)
-                try sweep(at: shard)
+                hosts[shard].review(shard: shard, isSequencer: true)
+            }
+            try runHosts()
+            while network.pendingCount > 0 {
+                try network.deliverOne()
+                try runHosts()
+            }
+            isClean = try network.shards.map { try ($0.backlog, $0.streams) }.allSatisfy {
+                $0.prepared.isEmpty && $0.dueAt == nil && $0.moves.isEmpty && $1.traces.isEmpty && $1.clearing == nil
             }
         }
-        try network.deliverAll()
         for shard in network.shards { try shard.settle() }
-        let isClean = try network.shards.map { try ($0.backlog, $0.streams) }.allSatisfy {
-            $0.prepared.isEmpty && $0.dueAt == nil && $0.moves.isEmpty && $1.traces.isEmpty && $1.clearing == nil
-        }
         let (accounts, wrong) = TransferHistory.join(try network.shards.map { try $0.accounts })
         let unreachable = try unreachableAccount(accounts)
         fault =
