@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """One call of a register, written from docs/reference/client-protocol.md alone. It prints the outcome, or fails with the error.
 
-    register-client.py PORT NAME [TOKEN|- VALUE [MILLISECONDS]]
+    register-client.py [ADDRESS:]PORT NAME [TOKEN|- VALUE [MILLISECONDS]]
 """
 import os
 import socket
@@ -30,14 +30,15 @@ def receive(stream, wanted):
             return body
 
 
-port, name, *change = sys.argv[1:]
+place, name, *change = sys.argv[1:]
+address, _, port = place.rpartition(":")
 action = case("read")
 if change:
     token = b"\0" if change[0] == "-" else b"\1" + struct.pack("<Q", int(change[0]))
     action = case("compareAndSet") + token + b"\1" + sized(change[1].encode())
 call = struct.pack("<Q", 1) + sized(sized(name.encode()) + action + struct.pack("<I", int(change[2]) if change[2:] else 30_000))
 hello = sized(os.environ.get("REGISTER_USER", "").encode()) + sized(os.environ.get("REGISTER_SECRET", "").encode()) + struct.pack("<I", 1000)
-with socket.create_connection(("127.0.0.1", int(port)), timeout=60) as connection, connection.makefile("rb") as stream:
+with socket.create_connection((address or "127.0.0.1", int(port)), timeout=60) as connection, connection.makefile("rb") as stream:
     connection.sendall(b"TRIREME\6" + struct.pack("<II", len(hello), 31) + hello)
     assert stream.read(8) == b"TRIREME\6"
     receive(stream, 16)

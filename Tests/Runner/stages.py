@@ -86,6 +86,7 @@ LONG: list[Stage] = [
     slow("lossy-upgrade", "Tests/EndToEnd/switch.sh 44b896a4", "build"),
     slow("upgrade-shards", "Tests/EndToEnd/upgrade-shards.sh", "build"),
     slow("registers", "Tests/EndToEnd/registers.sh; .build/release/trireme simulate --registers --seeds 2000", "build"),
+    slow("kept", "Tests/EndToEnd/kept.sh; Tests/Chaos/kept.py --seed 1", "build"),
     slow("byzantine", "Tests/EndToEnd/consortium-links.sh; .build/release/trireme simulate --byzantine --seeds 100000", "build"),
     slow("upgrade-directory", "Tests/EndToEnd/upgrade-directory.sh", "build"),
     slow("filesystems", "Tests/EndToEnd/filesystems.sh", "build"),

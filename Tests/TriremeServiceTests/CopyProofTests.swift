@@ -8,7 +8,7 @@ import TriremeKeyValue
 
     init() { for shard in shards { shard.version = 6 } }
 
-    private func proof(_ copies: [[UInt8]]) throws -> CopyProof {
+    private func proof(_ copies: [[UInt8]], removed: [RemovedShard] = []) throws -> CopyProof {
         CopyProof(
             try copies.enumerated().map { id, bytes in
                 var reader = SnapshotReader(bytes)
@@ -17,7 +17,7 @@ import TriremeKeyValue
                     KeyValueShard.hasPrefix(format: format)
                     ? try KeyValueShard.facts(format: format, reader.read([UInt8].self)) : CopyFacts()
                 return CopyProof.Shard(id, founding: KeyRanges(spans: [8_192 * id...8_192 * id + 8_191]), facts: facts)
-            })
+            }, removed: removed)
     }
 
     /// Finishes what is prepared, as the hosts do.
@@ -86,6 +86,19 @@ import TriremeKeyValue
         }
         #expect(try [verdict(3, 1), verdict(3, 4)] == ["5061 none", "5061 none"])
         #expect(try [verdict(1, 3), verdict(4, 3), verdict(0, 4)] == ["none 5061", "none 5061", "none 5061"])
+    }
+
+    @Test func copiesHaveToBeLaterThanTheRemovalOfAShardWithKeys() throws {
+        func removed(_ id: Int, _ ranges: [Int]) -> RemovedShard {
+            RemovedShard(id: id, ranges: KeyRanges(ranges), runs: [], lastEvent: nil, lastCommand: nil)
+        }
+        let gone = [removed(2, [7]), removed(3, [])]
+        // The first shard may know the removed one's real name.
+        try shards[0].send(.move(.name(shard: 2, .init(99))))
+        try shards[1].send(.move(RemovalMark(of: 2).step))
+        #expect(try proof(shards.map { try $0.snapshot }, removed: gone).early.map { [$0, $1] } == [[0, 2]])
+        try shards[0].send(.move(RemovalMark(of: 2).step))
+        #expect(try proof(shards.map { try $0.snapshot }, removed: gone).isWhole)
     }
 
     @Test func aPauseProvesCopiesOfAClusterThatHasOnceLostHalfOfATransaction() throws {

@@ -27,12 +27,13 @@ extension Replica {
     }
 
     /// Whether the other members elect and decide without this one, which may be this replica. It takes a quarter of a second, so that a member
-    /// which has just stopped does not count.
+    /// which has just stopped does not count. At a host with shards, the directory and the registers must go on without the member's host too.
     ///
     /// - Throws: `invalidArgument`.
     public func isOkToStop(_ member: Int) async throws(TriremeError) -> Bool {
         await Self.pause(ReplicaHost.settlingMilliseconds(isShard: host.configuration.share != nil))
-        return try host.refusalToStop(member) == nil
+        guard try host.refusalToStop(member) == nil else { return false }
+        return await host.keepersRefusalToStop(member) == nil
     }
 
     /// Adds a member to the running cluster. Start its replica afterwards, with ``configurationInForce``, an empty directory and `joins: true`.
@@ -302,6 +303,12 @@ extension ReplicaHost {
             $0 != member && report.members[$0].isHeard && report.members[$0].isCopyingFeeds
         }
         return copying.map { "member \($0) still copies kept events from the others: do not stop member \(member) yet" }
+    }
+
+    /// The same for what the member's host keeps beside its shards.
+    func keepersRefusalToStop(_ member: Int) async -> String? {
+        guard let shard = configuration.share?.shard else { return nil }
+        return await keeping?.refusalToStop(member: member, ofShard: shard)
     }
 
     /// Tells the other members where this replica serves its live page, instead of what its configuration says.

@@ -100,7 +100,8 @@ public final class Replica: Sendable {
     package convenience init(
         _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool, joins: Bool,
         machine: StateMachines, placement: Placement? = nil, beforeVoting: @escaping @Sendable () -> String? = { nil },
-        lead: HostLead? = nil, logger: Logger, onFailure: (@Sendable (TriremeError) async -> Void)?
+        lead: HostLead? = nil, keeping: (any HostKeeping)? = nil, logger: Logger,
+        onFailure: (@Sendable (TriremeError) async -> Void)?
     ) async throws(TriremeError) {
         let start = Start(machine: machine)
         let dataDirectory = absolute(dataDirectory)
@@ -113,7 +114,7 @@ public final class Replica: Sendable {
                         configuration, replica: id, dataDirectory: dataDirectory, format: format, joins: joins,
                         machine: start.machine,
                         countersPath: dataDirectory + "/counters", placement: placement, logger: logger,
-                        wording: wording, beforeVoting: beforeVoting,
+                        wording: wording, beforeVoting: beforeVoting, keeping: keeping,
                         goesOn: { _ in !start.isCancelled.isSet },
                         onFailure: { failure in
                             let error = wording.of(failure)

@@ -26,7 +26,9 @@ package final class ReplicaHost: Sendable {
     let ending: ReplicaEnding
     private let keys: ReplicaKeys?
     let limits: Client.Limits
-    let hold: UpgradeHold
+    package let hold: UpgradeHold
+    /// Set at a host with shards.
+    package let keeping: (any HostKeeping)?
     package var cluster: ClusterID {
         ClusterID(high: reactor.options.identity.clusterHigh, low: reactor.options.identity.clusterLow)
     }
@@ -42,9 +44,9 @@ package final class ReplicaHost: Sendable {
     private init(
         reactor: Reactor, clients: ClientGateway, log: ReplicaLog, relay: Relay, calls: CallNotes, chores: [Chore],
         limits: Client.Limits, feeds: FeedHub, schemas: SchemaBoard?, keys: ReplicaKeys?, configuration: Configuration,
-        hold: UpgradeHold
+        hold: UpgradeHold, keeping: (any HostKeeping)?
     ) {
-        self.hold = hold
+        (self.hold, self.keeping) = (hold, keeping)
         self.configuration = configuration
         self.keys = keys
         self.feeds = feeds
@@ -75,7 +77,7 @@ package final class ReplicaHost: Sendable {
         countersPath: String?,
         placement: Placement? = nil, replicasHere: Int? = nil, logger: Logger = Logger(label: "trireme"),
         wording: Wording = .command, beforeVoting: @escaping @Sendable () -> String? = { nil },
-        goesOn: (StartProgress) -> Bool = { _ in true },
+        keeping: (any HostKeeping)? = nil, goesOn: (StartProgress) -> Bool = { _ in true },
         onFailure: (@Sendable (TriremeError) -> Void)? = nil
     ) throws(TriremeError) -> ReplicaHost {
         let isWitness = configuration.member(replica)?.role == .witness
@@ -99,9 +101,12 @@ package final class ReplicaHost: Sendable {
             isWitness ? SchemaSettings() : try SchemaSettings(for: machine, configuration, directory: dataDirectory)
         chosen.joins = joins
         chosen.diskDelayNanoseconds = diskDelayNanoseconds
-        let hold = UpgradeHold(in: dataDirectory)
-        chosen.engine.heldVersion = isWitness ? nil : try hold.version
+        let shard: Int? = configuration.share?.shard
+        let hold = try UpgradeHold(in: dataDirectory, ofDirectory: shard.flatMap { keeping?.heldVersion(ofShard: $0) })
+        chosen.engine.heldVersion = isWitness ? nil : hold.version
         chosen.beforeVoting = beforeVoting
+        let mayBeOldCopy: Bool = chosen.isDurable && !joins && !format
+        if mayBeOldCopy, let keeping { chosen.onOldCopy = { keeping.noteOldCopy() } }
         let place = "placement: \(chosen.placement.sentence), members through \(chosen.network.interface)"
         for warning in chosen.machineWarnings { log.tell(.warning(warning)) }
         chosen.engine.clients = ClientGateway.ports
@@ -184,6 +189,9 @@ package final class ReplicaHost: Sendable {
             // The start calls the state machine too.
             let watching = Self.watch(calls, board: reactor.board, log: log)
             if options.shard != nil { RunningShards[dataDirectory] = options.placement }
+            if let shard {
+                keeping?.watch(mayBeOldCopy ? reactor.board : nil, ofShard: shard)
+            }
             try reactor.start(whileTrue: goesOn)
             log.tell(.info(place))
             life.started()
@@ -198,7 +206,7 @@ package final class ReplicaHost: Sendable {
             return ReplicaHost(
                 reactor: reactor, clients: made.clients!, log: log, relay: relay, calls: calls, chores: chores,
                 limits: Client.Limits(configuration), feeds: feeds, schemas: schemas.board, keys: keys,
-                configuration: configuration, hold: hold)
+                configuration: configuration, hold: hold, keeping: keeping)
         } catch {
             archiving?.close()
             relay.close()

@@ -176,7 +176,8 @@ package final class RegisterProposer {
             guard state.value != nil || !isFull else {
                 throw TriremeError(
                     .overloaded,
-                    "the cluster has \(Register.maximumCount) registers, which is the most: delete one first")
+                    "the cluster has \(Register.maximumCount) registers, which is the most: delete one first; trireme host registers lists them"
+                )
             }
             value = new
         }

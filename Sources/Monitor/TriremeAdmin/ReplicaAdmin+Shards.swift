@@ -55,7 +55,9 @@ private final class EmbeddedHostSite: AdminPages {
             log.note($0, isWarning: true)
             warn?($0)
         }
-        site = HostSite(configuration, host: host, log: log, wording: .library(), gate: gate)
+        site = HostSite(
+            configuration, host: host, log: log, wording: .library(), gate: gate,
+            keepers: { shards().replicas.values.first?.host.keeping?.report })
         (self.present, self.host, self.shards) = (present, host, shards)
     }
 

@@ -61,18 +61,19 @@ struct Follower: Sendable {
                 for (target, own) in Dictionary(
                     grouping: targets.isEmpty ? [] : ranges.all, by: { targets[$0 * targets.count / KeyRange.count] })
                 {
-                    if await !move(KeyRanges(own), from: shard, to: target, in: site, coordinator) { hasFailed = true }
+                    if await !move(KeyRanges(own), from: shard, to: target, in: site, links) { hasFailed = true }
                 }
             }
         }
         return !hasFailed
     }
 
-    private func move(_ ranges: KeyRanges, from shard: Int, to target: Int, in site: String, _ coordinator: Coordinator)
+    private func move(_ ranges: KeyRanges, from shard: Int, to target: Int, in site: String, _ links: HostLinks)
         async -> Bool
     {
         do {
-            _ = try await Mover(coordinator, from: shard, to: target).move(ranges, progress: nil)
+            try await ShardHolds(links).copy(to: target)
+            _ = try await Mover(Coordinator(links.router, encoder), from: shard, to: target).move(ranges, progress: nil)
             logger.notice(
                 "ranges: \(ranges.brief) have moved from shard \(shard) to shard \(target), since \(site.printable) sends most of their commands"
             )

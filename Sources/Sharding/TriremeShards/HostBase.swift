@@ -9,6 +9,7 @@ package final class HostBase: Sendable {
     package let supervisor: ShardSupervisor
     package let network: HostNetwork
     package let steering: ClientSteering
+    package let keepers: HostKeepers
     let dataDirectory: String
     let store: DirectoryStore
     let proposer: DirectoryProposer
@@ -49,7 +50,10 @@ package final class HostBase: Sendable {
             )
         }
         let network = try HostNetwork(configuration, host: host)
-        let registers = RegisterNode(host: host, registerFile, records: votes?.records ?? [], store, network)
+        let oldCopy = OldCopyWatch(
+            in: dataDirectory,
+            awaiting: configuration.durability == .disk ? plan.parts.map(\.shard).filter(directory.hasStarted) : [])
+        let registers = RegisterNode(host: host, registerFile, records: votes?.records ?? [], store, network, oldCopy)
         let hosts = HostAdmission(
             keyedTLS: { network.cipher.session(isServer: true) },
             removedSecrets: { network.cipher.removals.load(ordering: .sequentiallyConsistent) },
@@ -73,11 +77,12 @@ package final class HostBase: Sendable {
         }
         (id, self.configuration, self.dataDirectory) = (host, configuration, dataDirectory)
         (self.store, self.network, proposer) = (store, network, DirectoryProposer(host: host, store, network))
-        self.registers = registers
+        (self.registers, keepers) = (registers, HostKeepers(store, proposer, registers, network, oldCopy))
         mayRejoin = joins && store.directory == nil
         supervisor = ShardSupervisor(directory, listeners: listeners, callersAreRemote: isDaemon)
         steering = ClientSteering(host: host, network, supervisor)
         steering.follow(store.directory)
+        ShardHolds.answerQuestions(on: network, for: supervisor)
     }
     deinit { stop() }
 

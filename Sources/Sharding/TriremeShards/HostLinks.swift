@@ -24,6 +24,7 @@ package final class HostLinks: Sendable {
         }
     }
 
+    var network: HostNetwork { base.network }
     var isRunning: Bool { !local.hasStopped }
     /// It follows the directory.
     package var configuration: Configuration { file.value }

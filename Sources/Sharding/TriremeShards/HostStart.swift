@@ -72,6 +72,7 @@ package struct ShardStart: Sendable {
     let mode: HostDirectory.Mode
     let beforeVoting: @Sendable () -> String?
     let lead: HostLead
+    let keeping: HostKeepers
     let logger: Logger
     let onFailure: @Sendable (TriremeError) async -> Void
 
@@ -82,7 +83,7 @@ package struct ShardStart: Sendable {
         try await Replica(
             part.configuration, id: part.member, dataDirectory: part.directory, format: mode == .format,
             joins: mode == .join, machine: machine, placement: part.placement,
-            beforeVoting: beforeVoting, lead: lead, logger: logger,
+            beforeVoting: beforeVoting, lead: lead, keeping: keeping, logger: logger,
             onFailure: onFailure)
     }
 }

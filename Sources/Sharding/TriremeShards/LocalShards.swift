@@ -137,7 +137,7 @@ final class LocalShards: HostRunner {
             let replica = try await starting(
                 ShardStart(
                     part: part, mode: mode, beforeVoting: incarnation.beforeVoting, lead: start.lead,
-                    logger: part.logger(start.replicaLogger),
+                    keeping: base.keepers, logger: part.logger(start.replicaLogger),
                     onFailure: onFailure))
             await awayFromTasks { incarnation.noteStarted() }
             do throws(TriremeError) { try incarnation.route(to: replica) } catch {

@@ -58,14 +58,16 @@ extension ShardHostTests {
                 await thrown { try await restarted.raw.change(.removeShard(1)) }?.message.contains("last one") == true)
         }
 
-        @Test func aRemoteHoldReachesAShardThatWasJustAdded() async throws {
+        @Test func anAddedShardGetsTheHoldsThatAllOthersHave() async throws {
             let cluster = try Hosts(3, shards: [[0], [1]])
             let hosts = try await cluster.found(Bank())
             let hold = try RemoteHold(
                 "audit", atMostBytes: 1 << 20, RemoteSettings(addresses: cluster.configuration.guideAddresses))
             try await hold.keep(after: nil)
+            _ = try await hosts[1].raw.replicas[1]?.hold("own", after: nil, atMostBytes: 1 << 20)
             #expect(try await DirectoryExamples.grow(hosts[2]) == 2)
             let added = try #require(hosts[2].raw.replicas[2])
+            #expect(try await added.holds().map { "\($0.name) \($0.boundBytes >> 20)" } == ["audit 1"])
             let position = try #require(added.feedBounds()).newest
             try await hold.keep(after: position)
             #expect(try await added.holds().map(\.position) == [position])

@@ -97,6 +97,12 @@ extension ShardHostTests {
             #expect(await thrown { try await hosts[0].raw.change(stranger) }?.message.contains("a home shard") == true)
         }
 
+        @Test func aSiteKeepsItsHomeShardWithoutAHost() throws {
+            var file = try sites().configuration
+            file.members.removeFirst()
+            #expect(file.homeSites == ["site0", "site1", "site2"])
+        }
+
         @Test func aStartRefusesWhatWouldLoseAShare() async throws {
             let cluster = try sites()
             #expect(

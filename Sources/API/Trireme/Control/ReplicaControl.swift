@@ -107,7 +107,10 @@ package final class ReplicaControl: @unchecked Sendable {
         case "dispute": return report.dispute ?? "no"
         case "survival": return host.survival
         case "ok-to-stop" where words.count == 2:
-            if let refusal = try host.refusalToStop(Int(words[1]) ?? -1) { throw ControlError(refusal) }
+            let member: Int = Int(words[1]) ?? -1
+            if let refusal = try host.refusalToStop(member) ?? blocking({ await host.keepersRefusalToStop(member) }) {
+                throw ControlError(refusal)
+            }
             return "yes"
         case "barrier":
             try host.checkBackupSource(refusesOutvoted: true)

@@ -39,4 +39,9 @@ extension Configuration {
     package func homeShard(ofHost host: Int) -> Int? {
         member(host)?.site.flatMap { site in shards.first { $0.sequencer == .site(site) && !$0.ranges.isEmpty }?.id }
     }
+
+    /// The sites that have a home shard.
+    package var homeSites: Set<String> {
+        Set(shards.compactMap { if case .site(let site) = $0.sequencer, !$0.ranges.isEmpty { site } else { nil } })
+    }
 }

@@ -19,13 +19,16 @@ package struct CopyProof {
     package private(set) var disputed: KeyRanges = KeyRanges([])
     /// Pairs of shards of which one has committed a transaction with the other, and that one has not.
     package private(set) var torn: [(first: Int, second: Int)] = []
+    /// Copies that may be from before a shard's removal, and so may lack their half of its transactions.
+    package private(set) var early: [(shard: Int, removed: Int)] = []
 
     /// The highest number of a shard that has got ranges.
     package private(set) var lastOwner: Int = 0
 
-    package var isWhole: Bool { missing.isEmpty && disputed.isEmpty && torn.isEmpty }
+    package var isWhole: Bool { missing.isEmpty && disputed.isEmpty && torn.isEmpty && early.isEmpty }
 
-    package init(_ shards: [Shard]) {
+    /// - Parameter removed: for copies that were made one by one.
+    package init(_ shards: [Shard], removed: [RemovedShard] = []) {
         let votes = Dictionary(shards.map { ($0.id, VoteTable($0.facts.votes)) }) { first, _ in first }
         var (places, tallies) = (shards.map(\.facts.places), shards.map(\.facts.tally))
         for (index, shard) in shards.enumerated() {
@@ -38,6 +41,9 @@ package struct CopyProof {
         lastOwner = places.flatMap(\.runs).map(\.shard).max() ?? 0
         // A pause proves itself, also in a cluster that has once lost half of a transaction.
         guard !Self.sharePause(shards) else { return }
+        for gone in removed where gone.needsMarks {
+            early += shards.filter { !RemovalMark(of: gone.id).isIn($0.facts.names) }.map { ($0.id, gone.id) }
+        }
         for first in shards.indices {
             for second in shards.indices[(first + 1)...]
             where tallies[first].entries[shards[second].id] != tallies[second].entries[shards[first].id] {

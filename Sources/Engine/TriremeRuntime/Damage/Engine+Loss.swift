@@ -10,6 +10,8 @@ public struct Loss {
     /// Batches that were passed over on the operator's word, and their commands as far as their number is known.
     public internal(set) var skippedBatches: UInt64 = 0
     public internal(set) var skippedCommands: UInt64 = 0
+    /// Whether the members remember more of this replica than its undamaged disk has. A readmission does not clear it.
+    var isOldCopy: Bool = false
     /// The last place that the operator was told of.
     private var told: (generation: Generation, sequence: UInt64) = (.zero, 0)
     var isQuorumLossTold = false

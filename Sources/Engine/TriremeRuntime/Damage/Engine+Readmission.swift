@@ -18,7 +18,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// The others remember more than this replica has: it is made durable that it observes, and told.
     mutating func takeExposure() {
         guard let exposure = core.recalling.exposure, exposure != loss.readmission.handledExposure else { return }
-        loss.readmission.handledExposure = exposure
+        (loss.readmission.handledExposure, loss.isOldCopy) = (exposure, true)
         note(exposure.sentence)
         if let used = exposure.usedGeneration, log.isForgetful, used <= log.generation {
             // The superblock says all of it already.

@@ -49,6 +49,8 @@ public struct ReactorOptions: Sendable {
     public var onFilesOpen: @Sendable (FileWatch) -> Void = { _ in }
     /// Called after ``onLocked``, before the replica votes. If it returns a reason, the start fails with that reason.
     package var beforeVoting: @Sendable () -> String? = { nil }
+    /// Called on the reactor's thread before each report, and at the end, once the members have shown the data directory to be an old copy.
+    package var onOldCopy: @Sendable () -> Void = {}
 
     public init(
         engine: EngineSettings, network: UDPNetworkOptions, identity: LogIdentity, geometry: LogGeometry,

@@ -9,12 +9,13 @@ struct Reporter {
     /// Longer than the pause between two probes.
     private static let otherClusterNanoseconds: UInt64 = 3_000_000_000
     private let observer: any ReactorObserver
+    private let onOldCopy: @Sendable () -> Void
     private(set) var report: ReplicaReport
     /// The board and the observer keep the last report's list of members. Two lists take turns, so that a report allocates nothing.
     private var spareMembers: [ReplicaReport.Member]
 
     init(_ options: ReactorOptions, observer: any ReactorObserver) {
-        self.observer = observer
+        (self.observer, onOldCopy) = (observer, options.onOldCopy)
         report = ReplicaReport(starting: options.engine.core)
         spareMembers = report.members
     }
@@ -46,6 +47,7 @@ struct Reporter {
         }
         report.idleAt = engine.gateway.hasWaitingClients ? 0 : now
         report.note(stuck: board.stuck)
+        if engine.loss.isOldCopy { onOldCopy() }
         board.put(report)
         observer.note(report, now: now)
     }

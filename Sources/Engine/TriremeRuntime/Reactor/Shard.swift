@@ -55,7 +55,10 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         engine.network.tick(now: now)
         let sealed = engine.tally.counters.ownBatches
         var due = engine.turn(now: now, wallClock: trm_realtime_nanoseconds() / 1_000)
-        if let failure = engine.failure { throw RuntimeError(.ended, failure.description) }
+        if let failure = engine.failure {
+            if engine.loss.isOldCopy || engine.core.fatal == Advice.outgrown { reactor.options.onOldCopy() }
+            throw RuntimeError(.ended, failure.description)
+        }
         if engine.hasNotice, let notice = engine.takeNotice() { reactor.options.tell(.warning(notice)) }
         // Housekeeping takes as long as a lone command, so it waits for a turn that no client waits for.
         let isAwaited = engine.turnState.isShort || engine.core.routes.isActive && engine.ownInFlight > 0

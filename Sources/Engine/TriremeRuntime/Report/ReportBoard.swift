@@ -41,6 +41,8 @@ public final class ReportBoard: Sendable {
     public var report: ReplicaReport { state.withLock { $0.current } }
 
     var stuck: StuckCall? { state.withLock { $0.stuck } }
+    /// False while the replica reads its disk.
+    package var hasReported: Bool { state.withLock { $0.putAt != nil || $0.isClosed } }
 
     /// The reactor's thread only. Listeners are called on it, where something changed.
     func put(_ report: ReplicaReport) {

@@ -26,6 +26,7 @@ package final class HostSite: AdminPages {
     private let log: RecentLogLines
     private let owners: @Sendable () -> [ShardMap.Entry]
     private let directory: @Sendable () -> [String]?
+    private let keepers: @Sendable () -> KeeperReport?
     private let state: Mutex<State>
 
     /// - Parameters:
@@ -35,9 +36,9 @@ package final class HostSite: AdminPages {
     package init(
         _ configuration: Configuration, host: Int, log: RecentLogLines, wording: Wording, gate: AdminGate,
         owners: @escaping @Sendable () -> [ShardMap.Entry] = { [] },
-        directory: @escaping @Sendable () -> [String]? = { nil }
+        directory: @escaping @Sendable () -> [String]? = { nil }, keepers: @escaping @Sendable () -> KeeperReport?
     ) {
-        (self.owners, self.directory) = (owners, directory)
+        (self.owners, self.directory, self.keepers) = (owners, directory, keepers)
         self.gate = gate
         self.host = host
         self.log = log
@@ -128,7 +129,7 @@ package final class HostSite: AdminPages {
             return site.status(asShard: shard.id, ranges: ranges)
         }
         var status = HostStatus(host: host, cluster: configuration.clusterID, shards: shards)
-        status.directory = directory()
+        (status.directory, status.keepers) = (directory(), keepers())
         return status
     }
 
@@ -155,7 +156,8 @@ package final class HostSite: AdminPages {
     private func readiness(isKnown: Bool) -> AdminAnswer {
         let status = status
         guard !status.isReady else { return .text("ready\n") }
-        let reasons = isKnown ? status.own.filter { $0.state != .ready }.map { $0.line + "\n" }.joined() : ""
+        let lines: [String?] = status.own.filter { $0.state != .ready }.map(\.line) + [status.keepers?.obstacle]
+        let reasons = isKnown ? lines.compactMap { $0.map { $0 + "\n" } }.joined() : ""
         return .text(reasons.isEmpty ? "not ready\n" : reasons, status: 503)
     }
 
@@ -166,6 +168,6 @@ package final class HostSite: AdminPages {
                 samples: [.init(value: site.hasEnded ? 0 : 1)])
             return (shard, [running] + site.metrics)
         }
-        return gate.metrics + MetricFamily.merged(shards)
+        return gate.metrics + (keepers()?.metrics ?? []) + MetricFamily.merged(shards)
     }
 }

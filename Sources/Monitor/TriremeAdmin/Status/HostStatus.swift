@@ -11,6 +11,8 @@ package struct HostStatus: Decodable, Sendable {
     package let shards: [ShardStatus]
     /// Sentences about the directory, the other hosts and the running changes; `nil` where the host does not run, or has no directory.
     package var directory: [String]?
+    /// `nil` where ``directory`` is, and from a host of an earlier release.
+    package var keepers: KeeperReport?
 
     package init(host: Int, cluster: ClusterID, shards: [ShardStatus]) {
         self.host = host
@@ -23,17 +25,24 @@ package struct HostStatus: Decodable, Sendable {
         self = status
     }
 
+    /// Takes what an embedded host answers.
+    package mutating func take(keepers bytes: some Sequence<UInt8>) {
+        keepers = try? JSONDecoder().decode(KeeperReport.self, from: Data(bytes))
+    }
+
     /// The shards of this host.
     package var own: [ShardStatus] { shards.filter { $0.state != .elsewhere } }
     package var isReady: Bool {
         let needed = own.filter { !$0.isEmptyAndCutOff }
         return (own.isEmpty ? directory != nil : !needed.isEmpty) && needed.allSatisfy { $0.state == .ready }
+            && keepers?.obstacle == nil
     }
 
     package var lines: [String] {
         let warnings = shards.flatMap { shard in shard.warnings.map { "shard \(shard.shard): \($0)" } }
         let ready = "host \(host): \(own.count { $0.state == .ready }) of its \(own.count) shards are ready"
-        return (shards.map(\.line) + [ready] + (directory ?? []) + warnings).map(\.printable)
+        let ofKeepers: [String] = keepers.map { [$0.obstacle].compactMap(\.self) + $0.warnings } ?? []
+        return (shards.map(\.line) + [ready] + (directory ?? []) + ofKeepers + warnings).map(\.printable)
     }
 
     package var json: [JSON.Member] {
@@ -41,6 +50,7 @@ package struct HostStatus: Decodable, Sendable {
             .init(name: "shards", value: .array(shards.map(\.json))), .init(name: "host", value: .integer(host)),
             .init(name: "clusterID", value: .string(clusterID)), .init(name: "isReady", value: .bool(isReady)),
             .init(name: "directory", value: directory.map { .array($0.map(JSON.string)) } ?? .null),
+            .init(name: "keepers", value: keepers?.json ?? .null),
         ]
     }
 }

@@ -7,7 +7,9 @@ import TriremeTerminal
 struct HostCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "host", abstract: "Show the hosts of a cluster with shards, or add, drain or remove one.",
-        subcommands: [HostList.self, HostAdd.self, HostDrain.self, HostRemove.self, HostRecover.self])
+        subcommands: [
+            HostList.self, HostAdd.self, HostDrain.self, HostRemove.self, HostRecover.self, HostRegisterList.self,
+        ])
 }
 
 struct HostList: ParsableCommand {

@@ -119,7 +119,7 @@ struct BackupCommand: ParsableCommand {
 
     /// Returns the fault that the operator has accepted.
     private func prove(_ set: BackupSet) throws -> String? {
-        let proof = try SetProof(set, in: words[1], key: key)
+        let proof = try SetProof(set, in: words[1], key: key, isCollected: verb == "collect")
         try proof.check(accepting: loss.accepted)
         return proof.fault
     }

@@ -54,7 +54,8 @@ final class ServedHost: HostRunner {
             present, host: member.id, log: log, wording: .command,
             gate: AdminGate(access) { listening.warning("\($0)") },
             owners: { [atlas = sharding.atlas] in atlas.presentShards },
-            directory: { [steward = sharding.steward] in steward.status?.summary })
+            directory: { [steward = sharding.steward] in steward.status?.summary },
+            keepers: { [keepers = base.keepers] in keepers.report })
     }
 
     var supervisor: ShardSupervisor { sharding.supervisor }
@@ -122,7 +123,8 @@ final class ServedHost: HostRunner {
                 configuration: part.configuration, id: part.member, directory: part.directory, source: source,
                 mode: mode, placement: part.placement, access: access, logger: logger, site: page,
                 shard: ServedReplica.Shard(
-                    incarnation: incarnation, redis: sharding.redis, ports: sharding.ports, signals: sharding.signals
+                    incarnation: incarnation, redis: sharding.redis, ports: sharding.ports, signals: sharding.signals,
+                    keepers: sharding.base.keepers
                 ) {
                     [site] in
                     site.shards.configurationInForce

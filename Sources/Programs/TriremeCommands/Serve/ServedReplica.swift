@@ -35,6 +35,7 @@ struct ServedReplica: Sendable {
         let redis: RespClusterHost
         let ports: RespHostPorts
         let signals: ShardSignals
+        let keepers: HostKeepers
         /// The whole cluster file, with the members in force.
         let fileInForce: @Sendable () -> Configuration
 
@@ -66,7 +67,7 @@ struct ServedReplica: Sendable {
                 machine: .keyValue(configuration, figures, signal: shard.map { $0.signals[$0.id] }),
                 countersPath: directory + "/counters",
                 placement: placement, logger: logger,
-                beforeVoting: { [shard] in shard?.incarnation.beforeVoting() },
+                beforeVoting: { [shard] in shard?.incarnation.beforeVoting() }, keeping: shard?.keepers,
                 goesOn: {
                     isEnded = isEnded || !supervisor.goesOn(starting: $0)
                     return !isEnded

@@ -29,7 +29,7 @@ package struct BackupSet: Codable, Sendable {
     private let removedShards: [String]?
     /// The checksum of the file `registers`; `nil` where the cluster has never used any.
     private let registers: UInt32?
-    private var removed: [RemovedShard] { removedShards?.compactMap(RemovedShard.init) ?? [] }
+    var removed: [RemovedShard] { removedShards?.compactMap(RemovedShard.init) ?? [] }
 
     package static func file(ofShard shard: Int, in directory: String) -> String {
         "\(directory)/\(ShardDisks.name(shard))"

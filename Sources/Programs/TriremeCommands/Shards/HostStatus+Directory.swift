@@ -26,8 +26,10 @@ extension HostStatus {
             }
         }
         self.init(host: record.host, cluster: record.cluster, shards: shards)
-        // An embedded host tells only this.
+        // An embedded host tells only these.
         let summary = (try? ControlSocket.ask("directory", in: directory, timeoutSeconds: 2)) ?? ""
-        if !summary.isEmpty { self.directory = summary.split(separator: "\t").map(String.init) }
+        guard !summary.isEmpty else { return }
+        self.directory = summary.split(separator: "\t").map(String.init)
+        take(keepers: ((try? ControlSocket.ask("keepers", in: directory, timeoutSeconds: 2)) ?? "").utf8)
     }
 }

@@ -33,7 +33,8 @@ package struct SetProof {
     /// `nil` where a file may be of a newer release, or of a state machine that only begins like ours.
     private let proof: CopyProof?
 
-    package init(_ set: BackupSet, in directory: String, key: String?) throws {
+    /// - Parameter isCollected: the files were made one by one, so a shard may have been removed between two of them.
+    package init(_ set: BackupSet, in directory: String, key: String?, isCollected: Bool = false) throws {
         let shards: [CopyProof.Shard] = try set.shards.compactMap { part in
             var reader: FactsReader?
             let path = BackupSet.file(ofShard: part.shard, in: directory)
@@ -49,7 +50,7 @@ package struct SetProof {
             }
             return CopyProof.Shard(part.shard, founding: KeyRanges(spans: part.ranges), facts: facts)
         }
-        proof = shards.count == set.shards.count ? CopyProof(shards) : nil
+        proof = shards.count == set.shards.count ? CopyProof(shards, removed: isCollected ? set.removed : []) : nil
     }
 
     /// The highest number of a shard that has got ranges.
@@ -63,18 +64,21 @@ package struct SetProof {
             proof.missing.isEmpty ? nil : "no file has the ranges \(proof.missing.brief)",
             proof.disputed.isEmpty ? nil : "the files disagree on who has the ranges \(proof.disputed.brief)",
             proof.torn.isEmpty ? nil : "the files of \(pairs) have half of a transaction",
+            proof.early.first.map {
+                "the file of shard \($0.shard) may be older than the removal of shard \($0.removed), and so lack half of a transaction"
+            },
         ].compactMap(\.self)
         return faults.isEmpty ? nil : faults.joined(separator: ", and ")
     }
 
     package func check(accepting loss: AcceptedLoss) throws {
         guard let proof, let fault else { return }
-        let ranges = proof.missing.union(proof.disputed)
-        guard !ranges.subtracting(loss.ranges).isEmpty || !proof.torn.isEmpty && !loss.transactions else {
+        let (ranges, isTorn) = (proof.missing.union(proof.disputed), !proof.torn.isEmpty || !proof.early.isEmpty)
+        guard !ranges.subtracting(loss.ranges).isEmpty || isTorn && !loss.transactions else {
             return Terminal.complain("as accepted, \(fault)")
         }
         let options =
-            (ranges.isEmpty ? [] : ["--accept-loss \(ranges)"]) + (proof.torn.isEmpty ? [] : ["--accept-torn"])
+            (ranges.isEmpty ? [] : ["--accept-loss \(ranges)"]) + (isTorn ? ["--accept-torn"] : [])
         throw CLIError(
             "\(fault): back up all shards in one run at a host that reaches all others, or while no range moves and no transaction writes; or accept that with \(options.joined(separator: " "))"
         )

@@ -226,6 +226,11 @@ package struct ChangePlanner: Sendable {
         guard wanted ?? id == id else {
             throw invalid("the next shard has the number \(id), and none is used twice: name that one, or none")
         }
+        guard directory.heldVersions.isEmpty else {
+            throw invalid(
+                "upgrades are held in \(Configuration.list("shard", directory.heldVersions.keys.sorted())), and a new shard would begin with the new program's types: "
+                    + "run trireme upgrade release first")
+        }
         let copies = layout.shards[0].members.count { $0.role == .voter }
         let hosts = named ?? spread(copies, around: site, in: directory)
         guard named != nil || hosts.count == copies else {

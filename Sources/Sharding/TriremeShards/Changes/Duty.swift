@@ -6,13 +6,18 @@ enum Duty: Hashable, Sendable {
     case enrol
     /// Tell it what this host's cluster file has added.
     case takeAdditions
+    /// Become another incarnation, since a replica has found this host's data to be old.
+    case renew
     case tidy
     case tendRegisters
     case start(shard: Int)
     case endFounding(shard: Int)
     case discard(shard: Int)
     case tendMembers(shard: Int)
+    /// Tell the directory that this host's replica holds upgrades back.
+    case recordHold(shard: Int)
     case remove(shard: Int, since: UInt64)
+    case markRemoval(of: Int, in: Int)
     case move(id: UInt64)
     case dropMove(id: UInt64)
 
@@ -27,7 +32,7 @@ enum Duty: Hashable, Sendable {
     /// The shard whose change it belongs to.
     var shard: Int? {
         switch self {
-        case .start(let shard), .tendMembers(let shard), .remove(let shard, _): shard
+        case .start(let shard), .tendMembers(let shard), .recordHold(let shard), .remove(let shard, _): shard
         default: nil
         }
     }

@@ -7,7 +7,7 @@ struct LostShards {
     private static var doubtsShown: Int { 20 }
 
     private let shards: [Configuration.Shard]
-    private let heir: Int
+    let heir: Int
     private let base: HostBase
     /// `nil` for a service whose ranges never move. The planner lets only its shards without ranges go.
     private let loss: ShardLoss?

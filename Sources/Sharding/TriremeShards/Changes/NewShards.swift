@@ -1,4 +1,4 @@
-// Keeps ranges out of an added shard until the other hosts and the consumers of feeds can know of it. Any thread.
+// Keeps ranges out of an added shard until the other hosts and the consumers of feeds can know of it, and it has their holds. Any thread.
 import Synchronization
 
 final class NewShards: Sendable {
@@ -27,7 +27,11 @@ final class NewShards: Sendable {
         if hasFeeds, let since = knownSince.withLock({ $0[target] }) {
             try? await Task.sleep(until: since + Self.feedDelay)
         }
-        guard !isListed else { return }
+        if !isListed { try await awaitOtherHosts(toKnow: target) }
+        try await ShardHolds(links).copy(to: target)
+    }
+
+    private func awaitOtherHosts(toKnow target: Int) async throws(TriremeError) {
         let end = ContinuousClock.now + Self.timeout
         for shard in links.router.map.shards where shard.id != target && links.local[shard.id] == nil {
             var settings = try links.others.settings(for: shard)

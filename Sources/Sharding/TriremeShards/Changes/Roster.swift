@@ -75,6 +75,13 @@ final class Roster: Sendable {
         }.map { .discard(shard: $0) }
         guard !directory.hasRemoved(host: id) else { return duties }
         duties += [.takeAdditions] + (records.hosts[id] == nil ? [] : [.enrol])
+        if base.keepers.isOldCopy { duties.append(.renew) }
+        for shard in directory.shards(of: id) {
+            guard let own = replicas[shard]?.host.hold.own, own < directory.heldVersions[shard] ?? .max else {
+                continue
+            }
+            duties.append(.recordHold(shard: shard))
+        }
         if RegisterDuty(base).isDue(in: directory) { duties.append(.tendRegisters) }
         for shard in directory.shards(of: id) {
             if local[shard] == nil, file.shard(shard)?.seat(of: id) != nil, base.intent(for: shard) != nil {
@@ -103,8 +110,11 @@ final class Roster: Sendable {
             let isRecorded = state.withLock { $0.recorded[shard] } == members.fingerprint(at: directory.version)
             let replaces = members.isInCharge && directory.records.replacements.contains { $0.shard == shard }
             let removal = members.isInCharge ? directory.records.removals[shard] : nil
+            let marks: [Duty] = directory.layout.removedShards.filter { members.isInCharge && $0.needsMarks }.map {
+                .markRemoval(of: $0.id, in: shard)
+            }
             return (!isRecorded || replaces ? [.tendMembers(shard: shard)] : [])
-                + (removal.map { [.remove(shard: shard, since: $0.since)] } ?? [])
+                + (removal.map { [.remove(shard: shard, since: $0.since)] } ?? []) + marks
         }
     }
 

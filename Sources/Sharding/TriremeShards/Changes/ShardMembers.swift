@@ -8,21 +8,33 @@ struct ShardMembers {
     private let replica: Replica
     private let report: ReplicaReport
     private let base: HostBase
+    /// Whether this host does the shard's share of the directory's work. It is no harm if two do.
+    let isInCharge: Bool
 
     /// `nil` while the replica may not know the present members.
     init?(of shard: Int, _ replica: Replica, _ base: HostBase) {
         let report = replica.host.board.report
         guard report.readiness == .ready, (try? report.checkKnowsMembers()) != nil else { return nil }
         (self.shard, self.replica, self.report, self.base) = (shard, replica, report, base)
+        isInCharge = Self.isInCharge(of: shard, report, base)
     }
 
-    /// Whether this host does the shard's share of the directory's work. It is no harm if two do.
-    var isInCharge: Bool {
-        guard let sequencer = report.sequencer, report.members[sequencer].role == .witness else {
+    /// That is the sequencer's host. The first voter takes over from a witness, and from a host that the directory's news does not reach.
+    private static func isInCharge(of shard: Int, _ report: ReplicaReport, _ base: HostBase) -> Bool {
+        func isCutOff(_ member: Int) -> Bool {
+            guard member != report.me, let directory = base.store.directory,
+                let seat = directory.layout.shard(shard)?.members.first(where: { $0.id == member })
+            else { return false }
+            // A host that is cut off itself takes all others for dead.
+            return base.network.health(of: seat.host) == .dead && base.proposer.hasQuorum(in: directory)
+        }
+        guard let sequencer = report.sequencer, report.members[sequencer].role == .witness || isCutOff(sequencer) else {
             return report.role == .sequencer
         }
-        return report.ids.first { report.members[$0].role == .voter && ($0 == report.me || report.members[$0].isHeard) }
-            == report.me
+        return report.me
+            == report.ids.first {
+                report.members[$0].role == .voter && ($0 == report.me || report.members[$0].isHeard) && !isCutOff($0)
+            }
     }
 
     /// It changes whenever ``record()`` may have something to do.

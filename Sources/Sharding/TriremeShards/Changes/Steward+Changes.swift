@@ -15,6 +15,7 @@ extension Steward {
             default: nil
             }
         if hasShares { try Self.checkKeepsShares(change, in: directory.layout) }
+        if case .drainHost(let id, _) = change.kind { try await checkKeepsHeldVersions(draining: id, in: directory) }
         if let concerned { _ = try? await coordinator?.rounds.learnRanges(of: concerned, timeout: .seconds(2)) }
         var numbers = base.network.addresses.numbers
         if case .addHost(let name, _, _) = change.kind, HostName.isValid(name) {
@@ -53,9 +54,9 @@ extension Steward {
             throw TriremeError(
                 .invalidArgument,
                 "a new shard of this service would get neither keys nor a site: add hosts instead, and drain others")
-        case .addHost(_, _, let site)
-        where !layout.members.contains { $0.site == site && layout.homeShard(ofHost: $0.id) != nil }:
-            let sites = Set(layout.members.compactMap(\.site)).sorted().joined(separator: ", ")
+        // A site keeps its home shard when its last host has left.
+        case .addHost(_, _, let site) where site.map(layout.homeSites.contains) != true:
+            let sites = layout.homeSites.sorted().joined(separator: ", ")
             throw TriremeError(
                 .invalidArgument,
                 "each host of this service needs a site with a home shard: give --site the nearest one of \(sites.printable)"
@@ -69,6 +70,20 @@ extension Steward {
         )
     }
 
+    /// An earlier release drops held versions from the directory, and only the replica that has got the hold puts them back.
+    private func checkKeepsHeldVersions(draining id: Int, in directory: Directory) async throws(TriremeError) {
+        guard directory.shards(of: id).contains(where: { directory.heldVersions[$0] != nil }) else { return }
+        let hosts: [Int] = directory.layout.members.map(\.id).filter { base.network.health(of: $0) == .alive }
+        // Those releases are silent on this topic too.
+        let answers: [Int: [UInt8]] = await base.network.ask(all: hosts, .holds, [], timeout: .seconds(2))
+        let earlier: [Int] = hosts.filter { answers[$0] == nil && base.network.health(of: $0) == .alive }
+        guard !earlier.isEmpty else { return }
+        throw TriremeError(
+            .invalidArgument,
+            "upgrades are held, and a release before 0.9.0 on \(Configuration.list("host", earlier)) would lose that hold in a drain: upgrade there first, or run trireme upgrade release"
+        )
+    }
+
     private func giveUp(_ ids: [Int], _ plan: ClusterChange.Plan, in directory: Directory, isDryRun: Bool)
         async throws(TriremeError) -> ClusterChange.Plan
     {
@@ -78,6 +93,8 @@ extension Steward {
             for line in lost.consequences(isBrief: false) {
                 logger.warning("directory: giving up \(Configuration.list("shard", ids)): \(line)")
             }
+            // The holds may be lost with those shards.
+            try? await ShardHolds(links).copy(to: lost.heir)
             do { try await lost.giveUp() } catch {
                 throw TriremeError(
                     error.code,

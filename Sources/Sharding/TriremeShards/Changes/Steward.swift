@@ -161,6 +161,7 @@ package final class Steward: Sendable {
             }
         }
         base.steering.follow(directory)
+        for replica in replicas.values { replica.host.followHold() }
         let fetching = directory?.isBusy == true ? replicas.filter { $1.host.board.report.progressTotalBytes > 0 } : [:]
         if base.network.cipher.follow(replicas.values) { local.listeners?.dismissChangedCallers() }
         let duties =
@@ -234,6 +235,23 @@ package final class Steward: Sendable {
                 if duty == .takeAdditions, directory.contradiction(in: file) == nil {
                     directory.takeAdditions(of: file)
                 }
+            }
+            state.withLock { if incarnation == base.store.incarnation { $0.done.insert(duty) } }
+        case .renew:
+            guard await base.keepers.renew() else { break }
+            state.withLock { _ = $0.done.remove(.enrol) }
+            logger.warning(
+                "directory: a replica has found this host's data to be an old copy. So the host distrusts its votes on the directory and the registers too, until the other keepers have replaced them"
+            )
+            bell.sink.yield()
+        case .recordHold(let shard):
+            // A release may come meanwhile.
+            try await proposer.change { directory in replica?.host.hold.own.map { directory.hold(shard, at: $0) } ?? ()
+            }
+        case .markRemoval(let removed, let shard):
+            if case .refused = try await coordinator?.rounds.send(RemovalMark(of: removed).step, to: shard) {
+                throw TriremeError(
+                    .unavailable, "shard \(shard) does not take the mark of the removed shard \(removed) yet")
             }
             state.withLock { _ = $0.done.insert(duty) }
         case .tidy: try await proposer.change(onlyTidies: true) { _ in }

@@ -28,6 +28,13 @@ struct ChangeControl: Sendable {
             guard let bytes = contents?.bytes else { return "none" }
             let digits = Array("0123456789abcdef".utf8)
             return String(decoding: bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self)
+        case "delete-register" where words.count == 2:
+            let name = String(decoding: words[1].split(separator: ",").compactMap { UInt8($0) }, as: UTF8.self)
+            let outcome: Register.Outcome = try blocking {
+                try await steward.base.registers.call(name, timeout: .seconds(5)) { $0 == nil ? .keep : .delete }
+            }
+            if outcome.isApplied { steward.logger.notice("registers: the operator has deleted \"\(name.printable)\"") }
+            return outcome.isApplied ? "yes" : "no"
         case "plan-change", "begin-change":
             let (change, isDryRun) = (try ClusterChange(words: words.dropFirst()), words[0] == "plan-change")
             let plan = try blocking { try await steward.begin(change, isDryRun: isDryRun) }

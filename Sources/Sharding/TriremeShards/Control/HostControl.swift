@@ -72,9 +72,15 @@ package final class HostControl: @unchecked Sendable {
         switch words.first {
         case "shards": return host.status?.line ?? ""
         case "directory": return host.steward.status?.summary.joined(separator: "\t") ?? ""
+        case "keepers": return host.steward.base.keepers.report?.json.line ?? ""
         case "file": return ClusterFileText.json(host.hosted.configurationInForce).line
         case "ok-to-stop" where words.count == 2:
-            if let refusal = try host.hosted.refusalToStop(host: Int(words[1]) ?? -1) { throw ControlError(refusal) }
+            let (other, keepers) = (Int(words[1]) ?? -1, host.steward.base.keepers)
+            if let refusal = try host.hosted.refusalToStop(host: other)
+                ?? blocking({ await keepers.refusalToStop(host: other) })
+            {
+                throw ControlError(refusal)
+            }
             return "yes"
         case "start" where words.count == 3:
             try host.start(shard: Int(words[1]) ?? -1, joins: words[2] == "join")
@@ -92,8 +98,9 @@ package final class HostControl: @unchecked Sendable {
 extension HostControl: Control {
     package func onlyReads(_ request: String) -> Bool {
         // A shard's own questions are told that they need --shard.
-        (["shards", "directory"] + RangeControl.questions + ChangeControl.questions + ReplicaControl.reads).contains(
-            request.split(separator: " ").first ?? "")
+        (["shards", "directory", "keepers"] + RangeControl.questions + ChangeControl.questions + ReplicaControl.reads)
+            .contains(
+                request.split(separator: " ").first ?? "")
     }
 
     package func answer(_ request: String, from caller: String) async throws -> ControlAnswer {

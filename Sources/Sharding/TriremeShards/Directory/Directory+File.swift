@@ -91,7 +91,9 @@ extension Directory {
     package mutating func takeAdditions(of file: Configuration) {
         layout.members += file.members.filter { $0.id >= records.nextHost }
         noteNewHosts()
-        layout.shards += file.shards.filter { $0.id >= layout.nextShardID && $0.ranges.isEmpty }
+        let added: [Configuration.Shard] = file.shards.filter { $0.id >= layout.nextShardID && $0.ranges.isEmpty }
+        layout.shards += added
+        for shard in added { hold(shard.id, at: heldVersions.values.min()) }
     }
 
     /// What the files of all hosts must agree on before they found a directory. One line for each host and shard.

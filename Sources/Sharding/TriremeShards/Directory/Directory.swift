@@ -70,6 +70,8 @@ package struct Directory: Sendable, Equatable {
     /// Only its hosts and shards count.
     package var layout: Configuration
     package var records: Records = Records()
+    /// By shard: the version of the service beyond which the operator lets no upgrade come into force.
+    package private(set) var heldVersions: [Int: UInt16] = [:]
 
     /// The directory before its first version.
     package init(of file: Configuration) {
@@ -82,7 +84,8 @@ package struct Directory: Sendable, Equatable {
 
     /// A layout that was read back may say the same in other words.
     package static func == (a: Directory, b: Directory) -> Bool {
-        a.records == b.records && (a.layout == b.layout || a.representation.layout == b.representation.layout)
+        a.records == b.records && a.heldVersions == b.heldVersions
+            && (a.layout == b.layout || a.representation.layout == b.representation.layout)
     }
 
     package var version: UInt64 { records.version }
@@ -136,6 +139,12 @@ package struct Directory: Sendable, Equatable {
         records.hosts[unused.id] = nil
     }
 
+    /// - Parameter version: `nil` ends the hold.
+    package mutating func hold(_ shard: Int, at version: UInt16?) {
+        guard layout.shard(shard) != nil else { return }
+        heldVersions[shard] = version.map { min($0, heldVersions[shard] ?? .max) }
+    }
+
     mutating func add(_ move: Move) {
         guard !records.moves.contains(where: { $0.id == move.id }) else { return }
         // The later move wins.
@@ -148,6 +157,7 @@ package struct Directory: Sendable, Equatable {
     mutating func remove(_ shard: RemovedShard) {
         layout.shards.removeAll { $0.id == shard.id }
         layout.removedShards.append(shard)
+        heldVersions[shard.id] = nil
     }
 
     /// Drops the work that is done, and chooses the keepers. Every change ends with this.
@@ -195,9 +205,13 @@ extension Directory: WireRepresentable {
 
     /// Releases before 0.4.0 refuse the setting `clientAddresses`, and skip a comment.
     private static let clientsMark: String = "\n// clientAddresses "
+    /// The way back to an earlier release is the point of a hold, so that release has to read it. These comments come first, since it takes
+    /// all that follows the others for addresses.
+    private static let holdMark: String = "\n// heldVersion "
 
     package var representation: Representation {
-        var (plain, comments) = (layout, "")
+        var plain: Configuration = layout
+        var comments: String = heldVersions.sorted { $0.key < $1.key }.map { "\(Self.holdMark)\($0) \($1)" }.joined()
         for (place, host) in layout.members.enumerated() where !host.clientAddresses.isEmpty {
             plain.members[place].clientAddresses = []
             comments += "\(Self.clientsMark)\(host.id) \(host.clientAddresses.joined(separator: " "))"
@@ -212,5 +226,10 @@ extension Directory: WireRepresentable {
             layout.members[place].clientAddresses = Array(words.dropFirst())
         }
         (self.layout, records) = (layout, representation.records)
+        for comment in representation.layout.split(separator: Self.holdMark).dropFirst() {
+            let numbers: [UInt16] = comment.prefix { $0 != "\n" }.split(separator: " ").compactMap { UInt16($0) }
+            guard numbers.count == 2 else { return nil }
+            heldVersions[Int(numbers[0])] = numbers[1]
+        }
     }
 }

@@ -59,6 +59,27 @@ final class DirectoryProposer: Sendable {
         return store.directory ?? known
     }
 
+    /// Returns the newest version, and those of its keepers that vote; `nil` without a directory.
+    func callRoll(besides absent: Int, attempts: Int = 3) async -> (Directory.Records, Set<Keeper>)? {
+        guard let known = store.directory else { return nil }
+        let hosts: [Int] = known.records.keepers.map(\.host).filter { $0 != absent && network.health(of: $0) != .dead }
+        func prepare(_ ballot: DirectoryBallot, at hosts: [Int]) -> AsyncStream<(Int, DirectoryAnswer)> {
+            ask(hosts, .prepare(after: known.version, ballot), after: known)
+        }
+        var voters: Set<Keeper> = []
+        // Only a promise names an incarnation. One for the lowest ballot, or for the keeper's own, outbids no proposal.
+        for await (other, first) in prepare(DirectoryBallot(round: 0, salt: 0), at: hosts) {
+            var answer: DirectoryAnswer = first
+            if case .outbid(let ballot) = first {
+                for await (_, next) in prepare(ballot, at: [other]) { answer = next }
+            }
+            if case .promise(let number, _) = answer { voters.insert(Keeper(host: other, number: number)) }
+            if case .newer(let decided) = answer { await store.learn(decided) }
+        }
+        guard store.directory?.version != known.version, attempts > 1 else { return (known.records, voters) }
+        return await callRoll(besides: absent, attempts: attempts - 1)
+    }
+
     /// Applies `edit` to the newest version until the result is decided.
     ///
     /// - Parameter edit: it may run again on its own result, and must change nothing then.

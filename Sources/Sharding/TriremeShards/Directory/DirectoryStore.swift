@@ -79,6 +79,20 @@ final class DirectoryStore: Sendable {
             }
         }
     }
+    /// Makes this host another incarnation, which has the same version and no vote. Returns whether that is on the disk.
+    func renew() async -> Bool {
+        await withCheckedContinuation { caller in
+            queue.async { [self] in
+                state.withLock { state in
+                    var copy = DirectoryCopy(incarnation: .random(in: .min ... .max))
+                    state.copy.directory.map { copy.learn($0) }
+                    (state.copy, state.isStored) = (copy, false)
+                }
+                _ = answerNow(.fetch(after: .max))
+                caller.resume(returning: state.withLock { $0.isStored })
+            }
+        }
+    }
     /// Tries again to store what a full disk has refused.
     func flush() {
         if state.withLock({ !$0.isStored && $0.waiting == 0 }) {

@@ -26,7 +26,14 @@ package struct KeeperChoice: Sendable {
         let mayStay =
             Set(wanted).isSubset(of: target) && Set(target).isSubset(of: candidates(in: directory))
             && target.count { silent.contains($0.host) } <= 1
+            && (Self.survivesEachSite(target, in: directory) || !Self.survivesEachSite(wanted, in: directory))
         return wanted == target || mayStay ? nil : wanted
+    }
+
+    private static func survivesEachSite(_ keepers: [Keeper], in directory: Directory) -> Bool {
+        Dictionary(grouping: keepers) { directory.layout.member($0.host)?.site }.values.allSatisfy {
+            2 * $0.count < keepers.count
+        }
     }
 
     /// An odd number, from as many sites as possible. The present keepers stay where they can.
@@ -45,6 +52,8 @@ package struct KeeperChoice: Sendable {
             chosen.append(best)
             candidates.removeAll { $0 == best }
         }
+        // Three that outlast any site are better than five that do not.
+        chosen = [chosen, Array(chosen.prefix(3))].first { Self.survivesEachSite($0, in: directory) } ?? chosen
         let answering = chosen.count { !silent.contains($0.host) }
         return 2 * answering > chosen.count ? chosen.sorted { $0.host < $1.host } : directory.records.keepers
     }

@@ -29,13 +29,14 @@ final class RegisterNode: @unchecked Sendable {
     private static let levelOfEarlierReleases: Int = 19
     private static let messages: Wire<Message> = TransactionCoding.wire()
 
-    let me: Keeper
+    var me: Keeper { Keeper(host: host, number: directory.incarnation) }
     let store: RegisterStore
     /// Whether somebody has used the registers at this host. The hosts set them up only then.
     let isWanted: Atomic<Bool> = Atomic(false)
     /// Why the hosts could not set them up or move them.
     let obstacle: Mutex<String?> = Mutex(nil)
     private let newest: Mutex<(epoch: UInt64, since: ContinuousClock.Instant)>
+    private let host: Int
     private let directory: DirectoryStore
     private let network: HostNetwork
     private let queue: DispatchQueue = DispatchQueue(label: "trireme-registers")
@@ -46,12 +47,12 @@ final class RegisterNode: @unchecked Sendable {
 
     init(
         host: Int, _ file: RegisterFile, records: [RegisterKeeper.Record],
-        _ directory: DirectoryStore, _ network: HostNetwork
+        _ directory: DirectoryStore, _ network: HostNetwork, _ oldCopy: OldCopyWatch
     ) {
-        (me, self.directory, self.network) = (Keeper(host: host, number: directory.incarnation), directory, network)
+        (self.host, self.directory, self.network) = (host, directory, network)
         // Another directory may replace this one before the host has finished its start.
         newest = Mutex((directory.directory?.records.registers?.epoch ?? 0, .now))
-        store = RegisterStore(me, file, records: records) {
+        store = RegisterStore(Keeper(host: host, number: directory.incarnation), file, records: records) {
             network.tell([$1], .registers, Self.messages.encode(.reply($0)))
         }
         let calls = KeeperCalls(host: host, seed: .random(in: .min ... .max)) {
@@ -63,7 +64,7 @@ final class RegisterNode: @unchecked Sendable {
         network.answer(.registers) { [weak self] bytes, reply in
             switch try? Self.messages.decode(bytes) {
             // ◆ Otherwise the next start would not notice the loss of the keeper's file.
-            case .request(let request): if directory.hasStoredRegisters { self?.store.take(request) }
+            case .request(let request): if directory.hasStoredRegisters, oldCopy.review() { self?.store.take(request) }
             case .reply(let reply): self?.onQueue { $0.calls.receive(reply) }
             case nil where directory.file.level ?? .max <= Self.levelOfEarlierReleases: reply(Fitness.keepsWayBack)
             case nil: reply(self?.store.summary.wasSetUp == true ? Fitness.hasRegisters : Fitness.fit)
@@ -149,6 +150,19 @@ final class RegisterNode: @unchecked Sendable {
         try await run { proposer, done in
             proposer.calls.learn(keepers)
             begin(RegisterScan(proposer, done: done))
+            return nil
+        }
+    }
+
+    /// Returns the newest keepers, and those of them that vote.
+    func callRoll(of keepers: RegisterKeepers, besides absent: Int) async throws(TriremeError) -> (
+        RegisterKeepers?, Set<Keeper>
+    ) {
+        try await run { [network] proposer, done in
+            proposer.calls.learn(keepers)
+            proposer.calls.callRoll(
+                asking: { $0 != absent && network.health(of: $0) != .dead }, timeout: 1_500_000,
+                done: { done(.success(($0, $1))) })
             return nil
         }
     }

@@ -11,9 +11,9 @@ final class RegisterStore: @unchecked Sendable {
     private let queue: DispatchQueue = DispatchQueue(label: "trireme-keeper")
     private let waiting: Mutex<[RegisterRequest]> = Mutex([])
     private let published: Mutex<Summary> = Mutex((true, false, nil))
-    private let me: Keeper
     private let send: @Sendable (RegisterReply, _ host: Int) -> Void
     // Only the queue uses these.
+    private var me: Keeper
     private var keeper: RegisterKeeper
     private var file: RegisterFile?
 
@@ -51,6 +51,19 @@ final class RegisterStore: @unchecked Sendable {
         queue.async { [self] in
             keeper.adopt(keepers)
             _ = flush()
+        }
+    }
+
+    /// Returns once no more replies name the former incarnation.
+    func become(_ next: Keeper) async {
+        await withCheckedContinuation { caller in
+            queue.async { [self] in
+                (me, keeper) = (next, RegisterKeeper(next, records: keeper.allRecords))
+                // The next write is then of the whole file, with its header.
+                file?.close()
+                _ = flush()
+                caller.resume()
+            }
         }
     }
 

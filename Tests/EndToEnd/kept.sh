@@ -1,0 +1,62 @@
+#!/usr/bin/env bash
+# What hosts keep beside their shards, in real processes: registers after a start from an old copy, and backups around a shard's removal.
+set -euo pipefail
+source "$(dirname "$0")/lib.sh"
+DIR=$WORK
+cd "$WORK"
+umask 077
+
+member() { echo "{\"id\": $1, \"address\": \"127.0.0.1\", \"respPort\": $((BASE_PORT + 10 * $1)), \"clientPort\": $((BASE_PORT + 300 + 10 * $1))}"; }
+cat >cluster.json <<END
+{"clusterID": "$ID", "interface": "lo", "group": {"port": $GROUP}, "log": {"segmentMebibytes": 2, "segments": 8}, "pollMicroseconds": 0,
+ "members": [$(member 0), $(member 1), $(member 2)],
+ "shards": [{"id": 0, "members": [0, 1, 2], "ranges": [0, 8191]}, {"id": 1, "members": [0, 1, 2], "ranges": [8192, 16383]}]}
+END
+# call HOST NAME [TOKEN VALUE]
+call() { python3 -B "$ROOT/Tests/EndToEnd/register-client.py" $((BASE_PORT + 300 + 10 * $1)) "${@:2}"; }
+shows() { "${@:2}" >said.log 2>&1 && grep -q -- "$1" said.log; }
+soon() { eventually 60 shows "$@" || die "${*:2}: no \"$1\" in $(cat said.log)"; }
+may_stop() { soon 'go on without' "$TRIREME" member ok-to-stop "$1" --data "$1"; }
+leave() { may_stop "$1" && stop "$1"; }
+
+for host in 0 1 2; do start $host cluster --format; done
+soon '^found nothing' call 0 leader
+token=$(call 0 leader - nobody | awk '{ print $NF }')
+leave 0
+cp -a 0 copy
+start 0 cluster
+leave 2
+says '^applied east' call 1 leader "$token" east
+refuses 'do not stop it yet' "$TRIREME" member ok-to-stop 1 --data 1
+soon 'registers: the votes of host 2 do not count' "$TRIREME" status 1
+start 2 cluster
+leave 0
+rm -r 0 && mv copy 0
+start 0 cluster
+eventually 60 grep -q 'old copy' replica-0.log || die "host 0 does not notice its old copy"
+kill_it 0 || true
+start 0 cluster
+leave 1
+says '^found east' call 0 leader "$token" west
+start 1 cluster
+say "kept: a host with an old copy gives no token twice"
+
+says '^4.leader$' "$TRIREME" host registers --data 0
+refuses 'there is no register "a b"' "$TRIREME" host registers --delete 'a b' --data 0
+says 'is deleted' "$TRIREME" host registers --delete leader --data 0
+says '^found nothing' call 2 leader
+say "kept: an operator lists and deletes registers"
+
+may_stop 1
+mkdir parts
+says 'Shard 2' "$TRIREME" shard add --data 0
+says 'has the state' "$TRIREME" backup parts/shard-0 --shard 0 --data 0
+says 'moved' "$TRIREME" shard move --ranges 8192-16383 --to 2 --data 0
+says 'hard 1' "$TRIREME" shard remove 1 --data 0
+"$TRIREME" member file --data 0 >now.json
+back_up() { rm -f "parts/shard-$1" && "$TRIREME" backup "parts/shard-$1" --shard "$1" --data 0 >/dev/null; }
+back_up 2
+refuses 'shard 0 may be older than the removal of shard 1' "$TRIREME" backup collect parts --config now.json
+again() { back_up 0 && back_up 2 && "$TRIREME" backup collect parts --config now.json; }
+soon 'is whole' again
+say "kept: files from before a shard's removal make no whole set, and later ones do"
