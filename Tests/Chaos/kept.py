@@ -154,9 +154,9 @@ def found(network):
 
 def check_consumer(network, keys):
     missing = set(keys)
-    with trireme.Client(settings(network)) as client, client.subscribe(trireme.Start.FIRST, feed=trireme.Feed.COMMANDS) as commands:
+    with trireme.Client(settings(network)) as client, client.subscribe(trireme.Start.OLDEST_KEPT, feed=trireme.Feed.COMMANDS) as commands:
         while missing and (entry := commands.get(20)):
-            missing = {key for key in missing if key.encode() not in entry.data}
+            missing = {key for key in missing if key.encode() not in entry.value}
     if missing:
         raise RuntimeError(f"the consumer lacks {len(missing)} of {len(keys)} commands")
 
