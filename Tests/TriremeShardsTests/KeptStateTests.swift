@@ -55,6 +55,7 @@ import TriremeShards
         #expect(
             verdict(directory).report(at: new)
                 == KeeperReport(spareForDirectory: 1, spareForRegisters: 1, obstacle: nil, warnings: []))
+        #expect(verdict(directory).report(at: new, mayVote: false).obstacle != nil)
     }
 
     @Test func theVerdictCoversTheDirectoryAndARecovery() {

@@ -33,7 +33,8 @@ extension Replica {
     public func isOkToStop(_ member: Int) async throws(TriremeError) -> Bool {
         await Self.pause(ReplicaHost.settlingMilliseconds(isShard: host.configuration.share != nil))
         guard try host.refusalToStop(member) == nil else { return false }
-        return await host.keepersRefusalToStop(member) == nil
+        // The keepers may take seconds, in which a member may fail.
+        return try await host.keepersRefusalToStop(member) == nil && host.refusalToStop(member) == nil
     }
 
     /// Adds a member to the running cluster. Start its replica afterwards, with ``configurationInForce``, an empty directory and `joins: true`.

@@ -43,16 +43,18 @@ package final class HostBase: Sendable {
             at: dataDirectory, configuration, plan: plan, format: format, joins: joins, warn: warn)
         let registerFile = RegisterFile(in: dataDirectory, of: file.clusterID)
         let votes = try registerFile.read()
-        let store = try DirectoryStore(in: dataDirectory, file, registersOf: votes?.incarnation)
+        let oldCopy = OldCopyWatch(
+            in: dataDirectory,
+            awaiting: configuration.durability == .disk ? plan.parts.map(\.shard).filter(directory.hasStarted) : [])
+        let store = try DirectoryStore(
+            in: dataDirectory, file, registersOf: votes?.incarnation, isOldCopy: oldCopy.wasMarked)
+        if oldCopy.wasMarked { warn(HostKeepers.oldCopyWarning) }
         if store.hasLostRegisters {
             warn(
                 "registers: \(registerFile.path) is missing or damaged, so this host votes again once the other keepers have copied theirs to it"
             )
         }
         let network = try HostNetwork(configuration, host: host)
-        let oldCopy = OldCopyWatch(
-            in: dataDirectory,
-            awaiting: configuration.durability == .disk ? plan.parts.map(\.shard).filter(directory.hasStarted) : [])
         let registers = RegisterNode(host: host, registerFile, records: votes?.records ?? [], store, network, oldCopy)
         let hosts = HostAdmission(
             keyedTLS: { network.cipher.session(isServer: true) },

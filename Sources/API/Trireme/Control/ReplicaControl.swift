@@ -108,7 +108,10 @@ package final class ReplicaControl: @unchecked Sendable {
         case "survival": return host.survival
         case "ok-to-stop" where words.count == 2:
             let member: Int = Int(words[1]) ?? -1
-            if let refusal = try host.refusalToStop(member) ?? blocking({ await host.keepersRefusalToStop(member) }) {
+            // The keepers may take seconds, in which a member may fail.
+            if let refusal = try host.refusalToStop(member) ?? blocking({ await host.keepersRefusalToStop(member) })
+                ?? host.refusalToStop(member)
+            {
                 throw ControlError(refusal)
             }
             return "yes"

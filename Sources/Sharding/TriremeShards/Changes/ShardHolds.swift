@@ -39,9 +39,11 @@ struct ShardHolds: Sendable {
     }
 
     /// A hold that only some shards have is that of a consumer of those shards. Nobody would advance a copy of it.
-    func copy(to target: Int) async throws(TriremeError) {
+    ///
+    /// - Parameter lost: these shards are not asked.
+    func copy(to target: Int, besides lost: [Int] = []) async throws(TriremeError) {
         guard links.router.map[target]?.ranges.isEmpty == true else { return }
-        let owners: [Int] = links.router.map.shards.filter { !$0.ranges.isEmpty }.map(\.id)
+        let owners: [Int] = links.router.map.shards.filter { !$0.ranges.isEmpty && !lost.contains($0.id) }.map(\.id)
         var common: [Hold]?
         for shard in owners.filter({ links.local[$0] != nil }) + owners.filter({ links.local[$0] == nil }) {
             guard let own = await ask(shard, adding: []) else { continue }
@@ -50,6 +52,7 @@ struct ShardHolds: Sendable {
             }
             if common == [] { return }
         }
+        guard !owners.isEmpty else { return }
         guard let common else {
             throw TriremeError(
                 .unavailable,

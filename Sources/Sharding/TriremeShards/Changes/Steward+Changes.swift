@@ -93,8 +93,7 @@ extension Steward {
             for line in lost.consequences(isBrief: false) {
                 logger.warning("directory: giving up \(Configuration.list("shard", ids)): \(line)")
             }
-            // The holds may be lost with those shards.
-            try? await ShardHolds(links).copy(to: lost.heir)
+            try await ShardHolds(links).copy(to: lost.heir, besides: ids)
             do { try await lost.giveUp() } catch {
                 throw TriremeError(
                     error.code,

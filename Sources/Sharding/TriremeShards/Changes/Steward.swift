@@ -150,7 +150,7 @@ package final class Steward: Sendable {
     /// Returns whether the host still runs.
     private func review() async -> Bool {
         guard links.isRunning else { return false }
-        base.store.flush()
+        base.keepers.review()
         let (directory, replicas) = (base.store.directory, local.replicas)
         let (version, at) = adopted.withLock { ($0.version, $0.at) }
         if version != directory?.version || base.network.addresses.hasNames && at + .seconds(10) < .now {
@@ -240,9 +240,7 @@ package final class Steward: Sendable {
         case .renew:
             guard await base.keepers.renew() else { break }
             state.withLock { _ = $0.done.remove(.enrol) }
-            logger.warning(
-                "directory: a replica has found this host's data to be an old copy. So the host distrusts its votes on the directory and the registers too, until the other keepers have replaced them"
-            )
+            logger.warning("\(HostKeepers.oldCopyWarning)")
             bell.sink.yield()
         case .recordHold(let shard):
             // A release may come meanwhile.

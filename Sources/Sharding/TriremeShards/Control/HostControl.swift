@@ -76,8 +76,9 @@ package final class HostControl: @unchecked Sendable {
         case "file": return ClusterFileText.json(host.hosted.configurationInForce).line
         case "ok-to-stop" where words.count == 2:
             let (other, keepers) = (Int(words[1]) ?? -1, host.steward.base.keepers)
+            // The keepers may take seconds, in which a member may fail.
             if let refusal = try host.hosted.refusalToStop(host: other)
-                ?? blocking({ await keepers.refusalToStop(host: other) })
+                ?? blocking({ await keepers.refusalToStop(host: other) }) ?? host.hosted.refusalToStop(host: other)
             {
                 throw ControlError(refusal)
             }

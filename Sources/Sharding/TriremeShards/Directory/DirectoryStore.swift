@@ -28,17 +28,22 @@ final class DirectoryStore: Sendable {
     /// Call it with the data directory locked.
     ///
     /// - Parameter registersOf: the incarnation whose registers the host has found.
-    init(in dataDirectory: String, _ file: Configuration, registersOf: UInt64?) throws(TriremeError) {
+    init(in dataDirectory: String, _ file: Configuration, registersOf: UInt64?, isOldCopy: Bool) throws(TriremeError) {
         stored = DirectoryFile(in: dataDirectory, of: file.clusterID)
         let found = try stored.read()
         var copy = DirectoryCopy(incarnation: .random(in: .min ... .max))
         // ◆ A host that may have lost votes on registers becomes another incarnation.
         let keepers = registersOf == found?.incarnation ? nil : found?.directory?.records.registers
-        if let found, keepers == nil { copy = found } else if let known = found?.directory { copy.learn(known) }
+        if let found, keepers == nil, !isOldCopy {
+            copy = found
+        } else if let known = found?.directory {
+            copy.learn(known)
+        }
         hasLostRegisters = keepers?.present.contains { $0.number == found?.incarnation } == true
         state = Mutex(State(copy: copy, file: file, isStored: copy.incarnation == found?.incarnation))
     }
 
+    var isStored: Bool { state.withLock { $0.isStored } }
     var hasStoredRegisters: Bool { state.withLock { $0.isStored && $0.copy.directory?.records.registers != nil } }
     var directory: Directory? { state.withLock { $0.copy.directory } }
     var incarnation: UInt64 { state.withLock { $0.copy.incarnation } }
@@ -79,8 +84,8 @@ final class DirectoryStore: Sendable {
             }
         }
     }
-    /// Makes this host another incarnation, which has the same version and no vote. Returns whether that is on the disk.
-    func renew() async -> Bool {
+    /// Makes this host another incarnation, which has the same version and no vote.
+    func renew() async {
         await withCheckedContinuation { caller in
             queue.async { [self] in
                 state.withLock { state in
@@ -89,7 +94,7 @@ final class DirectoryStore: Sendable {
                     (state.copy, state.isStored) = (copy, false)
                 }
                 _ = answerNow(.fetch(after: .max))
-                caller.resume(returning: state.withLock { $0.isStored })
+                caller.resume()
             }
         }
     }

@@ -2,6 +2,9 @@
 import TriremeRuntime
 
 package final class HostKeepers: HostKeeping {
+    static let oldCopyWarning: String =
+        "directory: a replica has found this host's data to be an old copy. So the host distrusts its votes on the directory and the registers too, until the other keepers have replaced them"
+
     private let store: DirectoryStore
     private let proposer: DirectoryProposer
     private let registers: RegisterNode
@@ -27,7 +30,8 @@ package final class HostKeepers: HostKeeping {
                 ? nil : host.incarnation.map { Keeper(host: id, number: $0) }
         }
         let voters: Set<Keeper> = Set(others + [me])
-        return KeeperVerdict(records, directoryVoters: voters, registerVoters: voters).report(at: me)
+        return KeeperVerdict(records, directoryVoters: voters, registerVoters: voters)
+            .report(at: me, mayVote: oldCopy.review())
     }
 
     /// Asks the other keepers whether they vote.
@@ -68,15 +72,22 @@ package final class HostKeepers: HostKeeping {
 
     package func noteOldCopy() { oldCopy.noteOldCopy() }
 
-    /// Whether ``renew()`` is due. Each review of the host asks, and so also starts the watch's timeout.
-    var isOldCopy: Bool { !oldCopy.review() && oldCopy.isOldCopy }
+    /// Whether ``renew()`` is due.
+    var isOldCopy: Bool { oldCopy.isOldCopy }
+
+    /// Call it a few times a second.
+    func review() {
+        store.flush()
+        _ = oldCopy.review()
+        oldCopy.dropMark { store.isStored }
+    }
 
     /// Makes this host another incarnation, whose votes count once the other keepers have given it theirs ◆. Returns whether it has.
     func renew() async -> Bool {
         guard oldCopy.isOldCopy else { return false }
-        let isDurable: Bool = await store.renew()
+        await store.renew()
         await registers.store.become(registers.me)
-        oldCopy.noteRepair(isDurable: isDurable)
+        oldCopy.noteRepair()
         return true
     }
 }

@@ -50,7 +50,8 @@ package struct KeeperVerdict: Sendable {
         return nil
     }
 
-    package func report(at me: Keeper) -> KeeperReport {
+    /// - Parameter mayVote: false while the host does not know yet whether its data is an old copy.
+    package func report(at me: Keeper, mayVote: Bool = true) -> KeeperReport {
         let all: [Group] = registers + [directory]
         let lost: Group? = all.first { $0.keepers.contains { $0.host == me.host && $0 != me } }
         // Without a majority the wait would never end, and the host's shards need their clients.
@@ -60,6 +61,9 @@ package struct KeeperVerdict: Sendable {
             : lost.map {
                 "this host has lost its votes on the \($0.subject), and waits until the other keepers have replaced them"
             }
+        let doubt: String? =
+            mayVote || !registers.contains { $0.keepers.contains(me) }
+            ? nil : "this host votes on registers only once its replicas have asked their members"
         let weakest: Group? = registers.min { $0.spare < $1.spare }
         var warnings: [String] = isGathering ? ["registers: they are being set up or recovered, so calls wait"] : []
         for group in [directory, weakest].compactMap(\.self) where group.spare <= 0 && !group.silent().isEmpty {
@@ -70,6 +74,6 @@ package struct KeeperVerdict: Sendable {
         }
         return KeeperReport(
             spareForDirectory: directory.spare, spareForRegisters: isGathering ? -1 : weakest?.spare,
-            obstacle: obstacle, warnings: warnings)
+            obstacle: obstacle ?? doubt, warnings: warnings)
     }
 }
