@@ -32,9 +32,11 @@ extension Replica {
     /// - Throws: `invalidArgument`.
     public func isOkToStop(_ member: Int) async throws(TriremeError) -> Bool {
         await Self.pause(ReplicaHost.settlingMilliseconds(isShard: host.configuration.share != nil))
-        guard try host.refusalToStop(member) == nil else { return false }
+        guard try host.refusalToStop(member) == nil, await host.keepersRefusalToStop(member) == nil else {
+            return false
+        }
         // The keepers may take seconds, in which a member may fail.
-        return try await host.keepersRefusalToStop(member) == nil && host.refusalToStop(member) == nil
+        return try host.refusalToStop(member) == nil
     }
 
     /// Adds a member to the running cluster. Start its replica afterwards, with ``configurationInForce``, an empty directory and `joins: true`.

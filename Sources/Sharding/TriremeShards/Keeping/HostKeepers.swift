@@ -29,9 +29,10 @@ package final class HostKeepers: HostKeeping {
             id == me.host || network.health(of: id) == .dead
                 ? nil : host.incarnation.map { Keeper(host: id, number: $0) }
         }
-        let voters: Set<Keeper> = Set(others + [me])
-        return KeeperVerdict(records, directoryVoters: voters, registerVoters: voters)
-            .report(at: me, mayVote: oldCopy.review())
+        let canWrite: Bool = registers.store.canWrite
+        return KeeperVerdict(
+            records, directoryVoters: Set(others + [me]), registerVoters: Set(others + (canWrite ? [me] : []))
+        ).report(at: me, mayVote: oldCopy.review(), canWrite: canWrite)
     }
 
     /// Asks the other keepers whether they vote.
@@ -78,6 +79,7 @@ package final class HostKeepers: HostKeeping {
     /// Call it a few times a second.
     func review() {
         store.flush()
+        registers.store.retry()
         _ = oldCopy.review()
         oldCopy.dropMark { store.isStored }
     }

@@ -50,8 +50,10 @@ package struct KeeperVerdict: Sendable {
         return nil
     }
 
-    /// - Parameter mayVote: false while the host does not know yet whether its data is an old copy.
-    package func report(at me: Keeper, mayVote: Bool = true) -> KeeperReport {
+    /// - Parameters:
+    ///   - mayVote: false while the host does not know yet whether its data is an old copy.
+    ///   - canWrite: whether its disk takes votes on registers.
+    package func report(at me: Keeper, mayVote: Bool = true, canWrite: Bool = true) -> KeeperReport {
         let all: [Group] = registers + [directory]
         let lost: Group? = all.first { $0.keepers.contains { $0.host == me.host && $0 != me } }
         // Without a majority the wait would never end, and the host's shards need their clients.
@@ -66,6 +68,9 @@ package struct KeeperVerdict: Sendable {
             ? nil : "this host votes on registers only once its replicas have asked their members"
         let weakest: Group? = registers.min { $0.spare < $1.spare }
         var warnings: [String] = isGathering ? ["registers: they are being set up or recovered, so calls wait"] : []
+        if !canWrite, weakest != nil {
+            warnings.append("registers: this host cannot write its votes: make room on the disk of its data directory")
+        }
         for group in [directory, weakest].compactMap(\.self) where group.spare <= 0 && !group.silent().isEmpty {
             let result: String = group.spare < 0 ? "the keepers have no majority" : "no other keeper may stop"
             warnings.append(

@@ -11,6 +11,8 @@ final class RegisterStore: @unchecked Sendable {
     private let queue: DispatchQueue = DispatchQueue(label: "trireme-keeper")
     private let waiting: Mutex<[RegisterRequest]> = Mutex([])
     private let published: Mutex<Summary> = Mutex((true, false, nil))
+    private let isRetrying: Atomic<Bool> = Atomic(false)
+    private let hasFailed: Atomic<Bool> = Atomic(false)
     private let send: @Sendable (RegisterReply, _ host: Int) -> Void
     // Only the queue uses these.
     private var me: Keeper
@@ -31,6 +33,9 @@ final class RegisterStore: @unchecked Sendable {
 
     var summary: Summary { published.withLock { $0 } }
 
+    /// False from a write that has failed to the next one that succeeds. The keeper is silent meanwhile.
+    var canWrite: Bool { !hasFailed.load(ordering: .relaxed) }
+
     /// The requests that arrive during one write share the next one.
     func take(_ request: RegisterRequest) {
         let isFirst = waiting.withLock { waiting in
@@ -44,6 +49,15 @@ final class RegisterStore: @unchecked Sendable {
                 (keeper.reply(to: $0, now: now), $0.sender)
             }
             if flush() { for (reply, host) in replies { send(reply, host) } }
+        }
+    }
+
+    /// Tries again to store what a full disk has refused, since no request may come that does so.
+    func retry() {
+        guard !canWrite, !isRetrying.exchange(true, ordering: .relaxed) else { return }
+        queue.async { [self] in
+            _ = flush()
+            isRetrying.store(false, ordering: .relaxed)
         }
     }
 
@@ -100,6 +114,8 @@ final class RegisterStore: @unchecked Sendable {
             _ = keeper.takeRecords()
             return false
         }
-        return file.store(&keeper, incarnation: me.number)
+        let isStored: Bool = file.store(&keeper, incarnation: me.number)
+        hasFailed.store(!isStored, ordering: .relaxed)
+        return isStored
     }
 }
