@@ -243,8 +243,9 @@ package final class Steward: Sendable {
             logger.warning("\(HostKeepers.oldCopyWarning)")
             bell.sink.yield()
         case .recordHold(let shard):
-            // A release may come meanwhile.
-            try await proposer.change { directory in replica?.host.hold.own.map { directory.hold(shard, at: $0) } ?? ()
+            // Each attempt reads the hold again, since the operator may release it meanwhile.
+            try await proposer.change { directory in
+                if let version = replica?.host.hold.own { directory.hold(shard, at: version) }
             }
         case .markRemoval(let removed, let shard):
             if case .refused = try await coordinator?.rounds.send(RemovalMark(of: removed).step, to: shard) {

@@ -7,7 +7,7 @@ import TriremeRuntime
 final class OldCopyWatch: Sendable {
     /// A shard that has no quorum must not stop the registers. This runs from when its replica has read its disk.
     private static let recallTimeout: Duration = .seconds(5)
-    /// Nor must a shard whose disk hangs.
+    /// A shard whose disk hangs must not stop the registers either. This runs from the host's start.
     private static let startTimeout: Duration = .seconds(60)
 
     private enum Finding { case nothing, oldCopy, repaired }

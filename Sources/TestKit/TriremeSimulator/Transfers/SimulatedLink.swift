@@ -42,8 +42,8 @@ final class SimulatedLink: ShardLink, @unchecked Sendable {
         guard !Task.isCancelled else { throw TriremeError(.notSubmitted, "the task was cancelled") }
         guard !network.hasFaults || network.draw(100) > 0 else { throw TriremeError(.overloaded, "the shard is busy") }
         // A connection that breaks ends the wait before its timeout.
-        let patience: Duration = .seconds(network.hasFaults && network.draw(2) == 0 ? 1 : 60)
-        guard let bytes = await tasks.wait(atMost: min(timeout ?? patience, patience), begin: send) else {
+        let longestWait: Duration = .seconds(network.hasFaults && network.draw(2) == 0 ? 1 : 60)
+        guard let bytes = await tasks.wait(atMost: min(timeout ?? longestWait, longestWait), begin: send) else {
             throw TriremeError(silence, "the shard has not answered")
         }
         return (bytes, position)
