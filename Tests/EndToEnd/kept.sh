@@ -5,6 +5,7 @@ source "$(dirname "$0")/lib.sh"
 DIR=$WORK
 cd "$WORK"
 umask 077
+unmount() { chattr -i "$WORK/2/registers" 2>/dev/null || true; }
 
 member() { echo "{\"id\": $1, \"address\": \"127.0.0.1\", \"respPort\": $((BASE_PORT + 10 * $1)), \"clientPort\": $((BASE_PORT + 300 + 10 * $1))}"; }
 cat >cluster.json <<END
@@ -41,6 +42,40 @@ says '^found east' call 0 leader "$token" west
 start 1 cluster
 say "kept: a host with an old copy gives no token twice"
 
+# No replica can notice that this file alone is old.
+token=$(call 0 lease - nobody | awk '{ print $NF }')
+may_stop 2
+cp 0/registers copy
+leave 2
+says '^applied east' call 1 lease "$token" east
+start 2 cluster
+leave 0
+mv copy 0/registers
+start 0 cluster
+leave 1
+says '^found east' call 0 lease "$token" west
+says 'is deleted' "$TRIREME" host registers --delete lease --data 0
+start 1 cluster
+say "kept: neither does one whose replicas notice nothing"
+
+may_stop 1
+# The keeper cannot append to its file, nor put a new one in its place.
+if chattr +i 2/registers 2>/dev/null; then
+    says '^applied' call 0 full - one
+    soon 'cannot be written on host 2' "$TRIREME" status 0
+    refuses 'votes of host 2 do not count' "$TRIREME" member ok-to-stop 1 --data 1
+    says 'cannot be written on host 2' cat replica-2.log
+    kill_it 1
+    refuses 'make room' call 0 full
+    chattr -i 2/registers
+    soon '^found one' call 0 full
+    start 1 cluster
+    says 'is deleted' "$TRIREME" host registers --delete full --data 0
+    say "kept: all hosts know of a keeper that cannot write, and it votes again once it can"
+else
+    skip "a keeper that cannot write" "root, and a file system with chattr"
+fi
+
 says '^4.leader$' "$TRIREME" host registers --data 0
 refuses 'there is no register "a b"' "$TRIREME" host registers --delete 'a b' --data 0
 says 'is deleted' "$TRIREME" host registers --delete leader --data 0
@@ -60,3 +95,9 @@ refuses 'shard 0 may be older than the removal of shard 1' "$TRIREME" backup col
 again() { back_up 0 && back_up 2 && "$TRIREME" backup collect parts --config now.json; }
 soon 'is whole' again
 say "kept: files from before a shard's removal make no whole set, and later ones do"
+
+for setting in usersFile keyFile; do
+    sed "s/\"interface\"/\"$setting\": \"absent\", &/" cluster.json >lacking.json
+    refuses 'absent' timeout 60 "$TRIREME" serve --config lacking.json --replica 2 --data new --join
+done
+say "kept: a host that lacks its users or its keys does not start"

@@ -56,7 +56,20 @@ import TriremeShards
             verdict(directory).report(at: new)
                 == KeeperReport(spareForDirectory: 1, spareForRegisters: 1, obstacle: nil, warnings: []))
         #expect(verdict(directory).report(at: new, mayVote: false).obstacle != nil)
-        #expect(verdict(directory, silent: [2]).report(at: new, canWrite: false).warnings[0].contains("make room"))
+        #expect(verdict(directory, silent: [2]).report(at: new, fullDisks: [2]).warnings[0].contains("make room"))
+    }
+
+    @Test func aRestartedKeeperWaitsUntilCallsNeedIt() {
+        var (doubt, now) = (RestartDoubt(hasStoredVotes: true), ContinuousClock.now)
+        func wait(_ seconds: Int, _ majority: RestartDoubt.Majority) -> Bool {
+            doubt.note(majority, at: now)
+            now += .seconds(seconds)
+            doubt.note(majority, at: now)
+            return doubt.mayVote
+        }
+        #expect([wait(1, .onlyWithThisHost), wait(600, .none), wait(5, .withoutThisHost)] == [false, false, false])
+        #expect(wait(2, .onlyWithThisHost) && wait(1, .none) && doubt.isOpen)
+        #expect(RestartDoubt(hasStoredVotes: false).mayVote)
     }
 
     @Test func theVerdictCoversTheDirectoryAndARecovery() {

@@ -299,8 +299,15 @@ extension ReplicaHost {
         var rest = report.healthyVoters
         rest.remove(ReplicaID(member))
         guard Survival.goesOn(quorums, rest, witnesses: report.shape.stateless) else {
+            let idle: [Int] = report.ids.filter {
+                $0 != member && report.members[$0].isAcceptor && report.members[$0].isPresent
+                    && !report.members[$0].isVoting
+            }
             return
                 "without member \(member), the members that vote (\(MemberChangePlan.list(rest))) are not a quorum: do not stop it yet\(report.defects)"
+                + (idle.first.map {
+                    ". Member \($0) runs and does not vote: if that lasts, its log says why, or asks for trireme member readmit"
+                } ?? "")
         }
         let copying = report.ids.first {
             $0 != member && report.members[$0].isHeard && report.members[$0].isCopyingFeeds

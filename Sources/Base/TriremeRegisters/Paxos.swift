@@ -15,7 +15,7 @@ package struct KeeperQuorum: Sendable {
     package init(majoritiesOf groups: [[Keeper]]) { self.groups = groups }
 
     package var hosts: [Int] { Set(groups.joined().map(\.host)).sorted() }
-    func contains(_ keeper: Keeper) -> Bool { groups.contains { $0.contains(keeper) } }
+    package func contains(_ keeper: Keeper) -> Bool { groups.contains { $0.contains(keeper) } }
     package func isMet(by keepers: some Collection<Keeper>) -> Bool {
         groups.allSatisfy { 2 * $0.count(where: keepers.contains) > $0.count }
     }

@@ -13,9 +13,16 @@ package final class RegisterScan {
     private var pending: Int = 0
     private var newest: [RegisterName: RegisterPage.Entry] = [:]
     private var oldestEpoch: UInt64 = 0
+    private var needsValues: Bool = true
     private var calls: KeeperCalls { proposer.calls }
 
     package init(_ proposer: RegisterProposer, done: @escaping Done) { (self.proposer, self.done) = (proposer, done) }
+
+    /// Ends once a quorum of those keepers that this proposer reaches agrees on each register. Its result has no use.
+    package func spread() {
+        needsValues = false
+        read(isSweep: false)
+    }
 
     /// Reads each register that a majority of the present keepers lists. A sweep also has each decided in the present epoch.
     package func read(isSweep: Bool, from first: RegisterName = []) {
@@ -39,8 +46,8 @@ package final class RegisterScan {
         contents.highestToken = entries.reduce(max(contents.highestToken, keepers.absentToken)) { max($0, $1.token) }
         // ◆ Only a tombstone that was decided before this epoch may be left behind. Else a vote that it has beaten could return.
         let names = Dictionary(grouping: entries, by: \.name).filter { _, votes in
-            votes.count < pages.count || votes[0].value != nil || isSweep && votes[0].ballot.epoch == keepers.epoch
-                || votes.contains { $0.ballot != votes[0].ballot }
+            votes.count < pages.count || votes[0].value != nil && needsValues || !needsValues && !keepers.next.isEmpty
+                || isSweep && votes[0].ballot.epoch == keepers.epoch || votes.contains { $0.ballot != votes[0].ballot }
         }.keys.sorted { $0.lexicographicallyPrecedes($1) }
         func step() {
             pending -= 1

@@ -13,7 +13,7 @@ struct UpgradeCommand: ParsableCommand {
         discussion: """
             They come into force when the last member runs the new program, and the former program is refused from then on. While one \
             replica holds them back, every member can still go back. The hold lasts through restarts. Release it at the same replica.
-            On a host with shards, it applies to all the host's replicas unless you give --shard.
+            On a host with shards, it applies to all the host's replicas unless you give --shard. Any host of the shard can release it.
             """)
 
     @Argument(help: "What to do.")

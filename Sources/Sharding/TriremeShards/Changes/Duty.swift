@@ -8,6 +8,8 @@ enum Duty: Hashable, Sendable {
     case takeAdditions
     /// Become another incarnation, since a replica has found this host's data to be old.
     case renew
+    /// Make sure after a start that no register depends on this host's stored votes.
+    case settleDoubt
     case tidy
     case tendRegisters
     case start(shard: Int)

@@ -76,6 +76,7 @@ final class Roster: Sendable {
         guard !directory.hasRemoved(host: id) else { return duties }
         duties += [.takeAdditions] + (records.hosts[id] == nil ? [] : [.enrol])
         if base.keepers.isOldCopy { duties.append(.renew) }
+        if base.keepers.isInDoubt { duties.append(.settleDoubt) }
         for shard in directory.shards(of: id) {
             guard let own = replicas[shard]?.host.hold.own, own < directory.heldVersions[shard] ?? .max else {
                 continue

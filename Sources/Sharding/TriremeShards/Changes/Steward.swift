@@ -150,7 +150,7 @@ package final class Steward: Sendable {
     /// Returns whether the host still runs.
     private func review() async -> Bool {
         guard links.isRunning else { return false }
-        base.keepers.review()
+        if let warning = base.keepers.review() { logger.warning("\(warning)") }
         let (directory, replicas) = (base.store.directory, local.replicas)
         let (version, at) = adopted.withLock { ($0.version, $0.at) }
         if version != directory?.version || base.network.addresses.hasNames && at + .seconds(10) < .now {
@@ -242,6 +242,7 @@ package final class Steward: Sendable {
             state.withLock { _ = $0.done.remove(.enrol) }
             logger.warning("\(HostKeepers.oldCopyWarning)")
             bell.sink.yield()
+        case .settleDoubt: try await base.keepers.settleDoubt()
         case .recordHold(let shard):
             // Each attempt reads the hold again, since the operator may release it meanwhile.
             try await proposer.change { directory in

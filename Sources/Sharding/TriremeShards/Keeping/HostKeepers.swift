@@ -1,4 +1,5 @@
 // A host's two keepers, of the directory and of the registers, as the rest of the host uses them. Any thread.
+import Synchronization
 import TriremeRuntime
 
 package final class HostKeepers: HostKeeping {
@@ -10,6 +11,7 @@ package final class HostKeepers: HostKeeping {
     private let registers: RegisterNode
     private let network: HostNetwork
     private let oldCopy: OldCopyWatch
+    private let hasToldOfFullDisk: Atomic<Bool> = Atomic(false)
 
     init(
         _ store: DirectoryStore, _ proposer: DirectoryProposer, _ registers: RegisterNode, _ network: HostNetwork,
@@ -25,14 +27,19 @@ package final class HostKeepers: HostKeeping {
     package var report: KeeperReport? {
         guard let records = store.directory?.records else { return nil }
         let me: Keeper = registers.me
-        let others: [Keeper] = records.hosts.compactMap { id, host in
-            id == me.host || network.health(of: id) == .dead
+        let (running, full) = (Set(runningOthers(in: records) + [me]), registers.fullDisks.hosts)
+        let mayVote: Bool = oldCopy.review() && registers.doubt.withLock { $0.mayVote }
+        return KeeperVerdict(
+            records, directoryVoters: running, registerVoters: running.filter { !full.contains($0.host) }
+        )
+        .report(at: me, mayVote: mayVote, fullDisks: full)
+    }
+
+    private func runningOthers(in records: Directory.Records) -> [Keeper] {
+        records.hosts.compactMap { id, host in
+            id == registers.me.host || network.health(of: id) == .dead
                 ? nil : host.incarnation.map { Keeper(host: id, number: $0) }
         }
-        let canWrite: Bool = registers.store.canWrite
-        return KeeperVerdict(
-            records, directoryVoters: Set(others + [me]), registerVoters: Set(others + (canWrite ? [me] : []))
-        ).report(at: me, mayVote: oldCopy.review(), canWrite: canWrite)
     }
 
     /// Asks the other keepers whether they vote.
@@ -50,9 +57,9 @@ package final class HostKeepers: HostKeeping {
     }
 
     package func refusalToStop(member: Int, ofShard shard: Int) async -> String? {
-        guard let seat = store.directory?.layout.shard(shard)?.members.first(where: { $0.id == member }) else {
-            return nil
-        }
+        guard store.directory != nil, let newest = try? await proposer.newest(),
+            let seat = newest.layout.shard(shard)?.members.first(where: { $0.id == member })
+        else { return nil }
         return await refusalToStop(host: seat.host)
     }
 
@@ -76,12 +83,47 @@ package final class HostKeepers: HostKeeping {
     /// Whether ``renew()`` is due.
     var isOldCopy: Bool { oldCopy.isOldCopy }
 
-    /// Call it a few times a second.
-    func review() {
+    /// Whether ``settleDoubt()`` is due.
+    var isInDoubt: Bool { registers.doubt.withLock { $0.isOpen } }
+
+    /// Has the other keepers spread the registers among themselves, so that an old file of this host does no harm ◆.
+    func settleDoubt() async throws(TriremeError) {
+        let me: Keeper = registers.me
+        // This host's copy of the directory is as old as its votes.
+        guard let (records, voters) = await proposer.callRoll(besides: me.host) else { return }
+        if let keepers = records.registers, !keepers.isGathering, keepers.quorum.contains(me) {
+            // An only keeper has nobody to ask.
+            if keepers.quorum.isMet(by: (keepers.present + keepers.next).filter { $0 != me }) {
+                guard keepers.quorum.isMet(by: runningOthers(in: records)) else { return }
+                try await registers.spreadAmongOthers(keepers)
+            }
+        } else if !KeeperQuorum(majoritiesOf: [records.keepers]).isMet(by: voters.union([me])) {
+            return
+        }
+        registers.doubt.withLock { $0.close() }
+    }
+
+    private func majority(in records: Directory.Records) -> RestartDoubt.Majority {
+        guard let keepers = records.registers else { return .none }
+        let others: [Keeper] = runningOthers(in: records)
+        if keepers.quorum.isMet(by: others) { return .withoutThisHost }
+        return keepers.isGathering || keepers.quorum.isMet(by: others + [registers.me]) ? .onlyWithThisHost : .none
+    }
+
+    /// Call it a few times a second. Returns a line for the log.
+    func review() -> String? {
         store.flush()
         registers.store.retry()
         _ = oldCopy.review()
         oldCopy.dropMark { store.isStored }
+        guard let records = store.directory?.records else { return nil }
+        if isInDoubt, case let majority = majority(in: records) {
+            registers.doubt.withLock { $0.note(majority, at: .now) }
+        }
+        let isFull: Bool = !registers.store.canWrite && records.registers?.quorum.contains(registers.me) == true
+        if isFull { registers.announceFullDisk(to: Array(records.hosts.keys)) }
+        let isNews: Bool = hasToldOfFullDisk.exchange(isFull, ordering: .relaxed) != isFull
+        return isNews && isFull ? "registers: \(FullDisks.advice(for: [registers.me.host]))" : nil
     }
 
     /// Makes this host another incarnation, whose votes count once the other keepers have given it theirs ◆. Returns whether it has.

@@ -52,8 +52,8 @@ package struct KeeperVerdict: Sendable {
 
     /// - Parameters:
     ///   - mayVote: false while the host does not know yet whether its data is an old copy.
-    ///   - canWrite: whether its disk takes votes on registers.
-    package func report(at me: Keeper, mayVote: Bool = true, canWrite: Bool = true) -> KeeperReport {
+    ///   - fullDisks: the hosts that cannot write their votes on registers.
+    package func report(at me: Keeper, mayVote: Bool = true, fullDisks: [Int] = []) -> KeeperReport {
         let all: [Group] = registers + [directory]
         let lost: Group? = all.first { $0.keepers.contains { $0.host == me.host && $0 != me } }
         // Without a majority the wait would never end, and the host's shards need their clients.
@@ -65,12 +65,10 @@ package struct KeeperVerdict: Sendable {
             }
         let doubt: String? =
             mayVote || !registers.contains { $0.keepers.contains(me) }
-            ? nil : "this host votes on registers only once its replicas have asked their members"
+            ? nil : "this host has just started, and compares its votes with the other hosts'"
         let weakest: Group? = registers.min { $0.spare < $1.spare }
         var warnings: [String] = isGathering ? ["registers: they are being set up or recovered, so calls wait"] : []
-        if !canWrite, weakest != nil {
-            warnings.append("registers: this host cannot write its votes: make room on the disk of its data directory")
-        }
+        if !fullDisks.isEmpty { warnings.append("registers: \(FullDisks.advice(for: fullDisks))") }
         for group in [directory, weakest].compactMap(\.self) where group.spare <= 0 && !group.silent().isEmpty {
             let result: String = group.spare < 0 ? "the keepers have no majority" : "no other keeper may stop"
             warnings.append(

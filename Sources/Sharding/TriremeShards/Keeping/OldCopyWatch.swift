@@ -3,7 +3,7 @@ import Glibc
 import Synchronization
 import TriremeRuntime
 
-/// A replica asks its members what they remember of it. The registers have no such step, so their keeper relies on the replicas beside it.
+/// A replica asks its members what they remember of it. That may show an old copy even while a keeper is down, which ``RestartDoubt`` would need.
 final class OldCopyWatch: Sendable {
     /// A shard that has no quorum must not stop the registers. This runs from when its replica has read its disk.
     private static let recallTimeout: Duration = .seconds(5)

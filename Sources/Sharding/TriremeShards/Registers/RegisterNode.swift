@@ -9,6 +9,9 @@ final class RegisterNode: @unchecked Sendable {
     private enum Message {
         case request(RegisterRequest)
         case reply(RegisterReply)
+        /// From a keeper that has just started. Others that have just started answer it too, or they would all wait for each other.
+        case requestInDoubt(RegisterRequest)
+        case diskIsFull(host: Int)
     }
     /// A host's answer to an empty message, which asks whether it may use registers. Release 0.7.0 gives an empty one.
     enum Fitness {
@@ -35,6 +38,8 @@ final class RegisterNode: @unchecked Sendable {
     let isWanted: Atomic<Bool> = Atomic(false)
     /// Why the hosts could not set them up or move them.
     let obstacle: Mutex<String?> = Mutex(nil)
+    let doubt: Mutex<RestartDoubt>
+    let fullDisks: FullDisks = FullDisks()
     private let newest: Mutex<(epoch: UInt64, since: ContinuousClock.Instant)>
     private let host: Int
     private let directory: DirectoryStore
@@ -42,6 +47,8 @@ final class RegisterNode: @unchecked Sendable {
     private let queue: DispatchQueue = DispatchQueue(label: "trireme-registers")
     // Only the queue uses these.
     private let proposer: RegisterProposer
+    /// It never asks this host's own keeper.
+    private let proposerInDoubt: RegisterProposer
     private var alarm: UInt64 = .max
     private var isStopped: Bool = false
 
@@ -55,21 +62,43 @@ final class RegisterNode: @unchecked Sendable {
         store = RegisterStore(Keeper(host: host, number: directory.incarnation), file, records: records) {
             network.tell([$1], .registers, Self.messages.encode(.reply($0)))
         }
-        let calls = KeeperCalls(host: host, seed: .random(in: .min ... .max)) {
-            monotonicNanoseconds() / 1_000
-        } send: {
-            network.tell($1, .registers, Self.messages.encode(.request($0)))
+        doubt = Mutex(RestartDoubt(hasStoredVotes: directory.isStored))
+        proposer = Self.proposer(at: host) { network.tell($1, .registers, Self.messages.encode(.request($0))) }
+        proposerInDoubt = Self.proposer(at: host) { request, hosts in
+            // Release 0.8.0 knows only the second form.
+            for message: Message in [.requestInDoubt(request), .request(request)] {
+                network.tell(hosts.filter { $0 != host }, .registers, Self.messages.encode(message))
+            }
         }
-        proposer = RegisterProposer(calls, wallClock: Self.wallClock)
         network.answer(.registers) { [weak self] bytes, reply in
             switch try? Self.messages.decode(bytes) {
-            // ◆ Otherwise the next start would not notice the loss of the keeper's file.
-            case .request(let request): if directory.hasStoredRegisters, oldCopy.review() { self?.store.take(request) }
-            case .reply(let reply): self?.onQueue { $0.calls.receive(reply) }
+            case .request where self?.doubt.withLock({ $0.mayVote }) != true: break
+            case .request(let request), .requestInDoubt(let request):
+                // ◆ Otherwise the next start would not notice the loss of the keeper's file.
+                if directory.hasStoredRegisters, oldCopy.review() { self?.store.take(request) }
+            case .reply(let reply): self?.receive(reply)
+            case .diskIsFull(let other): self?.fullDisks.note(host: other)
             case nil where directory.file.level ?? .max <= Self.levelOfEarlierReleases: reply(Fitness.keepsWayBack)
             case nil: reply(self?.store.summary.wasSetUp == true ? Fitness.hasRegisters : Fitness.fit)
             }
         }
+    }
+
+    private static func proposer(at host: Int, send: @escaping (RegisterRequest, [Int]) -> Void) -> RegisterProposer {
+        let calls = KeeperCalls(
+            host: host, seed: .random(in: .min ... .max), now: { monotonicNanoseconds() / 1_000 }, send: send)
+        return RegisterProposer(calls, wallClock: wallClock)
+    }
+
+    private func receive(_ reply: RegisterReply) {
+        onQueue { [self] in
+            $0.calls.receive(reply)
+            proposerInDoubt.calls.receive(reply)
+        }
+    }
+
+    func announceFullDisk(to hosts: [Int]) {
+        network.tell(hosts, .registers, Self.messages.encode(.diskIsFull(host: host)))
     }
 
     static func wallClock() -> UInt64 { trm_realtime_nanoseconds() / 1_000 }
@@ -102,6 +131,7 @@ final class RegisterNode: @unchecked Sendable {
         onQueue { [self] in
             isStopped = true
             $0.calls.cancelAll()
+            proposerInDoubt.calls.cancelAll()
         }
         store.stop()
     }
@@ -136,6 +166,13 @@ final class RegisterNode: @unchecked Sendable {
                     ?? proposer.read(name, timeout: timeout, done: done)
             }
         } catch {
+            if [.unavailable, .outcomeUnknown].contains(error.code), case let full = fullDisks.hosts, !full.isEmpty {
+                let result: String =
+                    error.code == .unavailable ? "nothing was changed" : "the change may still take effect"
+                throw TriremeError(
+                    error.code, "the call has got no majority, so \(result); \(FullDisks.advice(for: full))",
+                    cause: error)
+            }
             guard error.code == .unavailable, directory.directory?.records.registers?.isGathering != false,
                 let obstacle = obstacle.withLock({ $0 })
             else { throw error }
@@ -150,6 +187,15 @@ final class RegisterNode: @unchecked Sendable {
         try await run { proposer, done in
             proposer.calls.learn(keepers)
             begin(RegisterScan(proposer, done: done))
+            return nil
+        }
+    }
+
+    /// Returns once the other keepers have every value among themselves.
+    func spreadAmongOthers(_ keepers: RegisterKeepers) async throws(TriremeError) {
+        _ = try await run { [self] (_, done: @escaping RegisterScan.Done) in
+            proposerInDoubt.calls.learn(keepers)
+            RegisterScan(proposerInDoubt, done: done).spread()
             return nil
         }
     }
@@ -209,12 +255,15 @@ final class RegisterNode: @unchecked Sendable {
     private func onQueue(_ body: @escaping @Sendable (RegisterProposer) -> Void) {
         queue.async { [self] in
             body(proposer)
-            guard case let due = proposer.calls.alarm, due < alarm else { return }
+            guard case let due = min(proposer.calls.alarm, proposerInDoubt.calls.alarm), due < alarm else { return }
             alarm = due
             queue.asyncAfter(deadline: DispatchTime(uptimeNanoseconds: due * 1_000)) { [weak self] in
                 guard let self, alarm == due else { return }
                 alarm = .max
-                onQueue { $0.calls.tick() }
+                onQueue { [self] in
+                    $0.calls.tick()
+                    proposerInDoubt.calls.tick()
+                }
             }
         }
     }

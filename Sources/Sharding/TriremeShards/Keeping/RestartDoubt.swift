@@ -1,0 +1,28 @@
+// Keeps a host's stored votes on registers out of all calls, until the other keepers no longer depend on them (PROTOCOL §23). Pure.
+
+/// A host cannot tell whether its file is an old copy. But an old copy does no harm once a majority without this host has every value.
+package struct RestartDoubt: Sendable {
+    /// Who would be a majority of the keepers, by what the gossip says.
+    package enum Majority: Sendable { case none, onlyWithThisHost, withoutThisHost }
+
+    /// A keeper that is down must not stop the registers.
+    private static let patience: Duration = .seconds(2)
+    /// Neither must one that runs and does not vote.
+    private static let patienceWithRunningHosts: Duration = .seconds(10)
+
+    /// Whether the other keepers still have to be asked. That goes on after the host has begun to vote.
+    package private(set) var isOpen: Bool
+    package private(set) var mayVote: Bool
+    private var neededSince: ContinuousClock.Instant?
+
+    package init(hasStoredVotes: Bool) { (isOpen, mayVote) = (hasStoredVotes, !hasStoredVotes) }
+
+    package mutating func close() { (isOpen, mayVote) = (false, true) }
+
+    /// A host that starts alone waits without a limit, since no call could succeed anyway.
+    package mutating func note(_ majority: Majority, at now: ContinuousClock.Instant) {
+        neededSince = majority == .none ? nil : neededSince ?? now
+        let limit: Duration = majority == .withoutThisHost ? Self.patienceWithRunningHosts : Self.patience
+        if let neededSince, now - neededSince >= limit { mayVote = true }
+    }
+}
