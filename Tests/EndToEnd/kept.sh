@@ -58,6 +58,23 @@ says 'is deleted' "$TRIREME" host registers --delete lease --data 0
 start 1 cluster
 say "kept: neither does one whose replicas notice nothing"
 
+# The old copy starts while the keeper that has missed the change is still down.
+token=$(call 0 lease - nobody | awk '{ print $NF }')
+leave 2
+cp 0/registers copy
+says '^applied east' call 1 lease "$token" east
+kill_it 0
+mv copy 0/registers
+start 0 cluster
+soon '^found nothing' call 0 other
+kill_it 1
+start 2 cluster
+soon '^found\|^applied' call 0 lease "$token" west
+grep -q '^found east' said.log || die "an old copy has not caught up with the keeper that ran: $(cat said.log)"
+says 'is deleted' "$TRIREME" host registers --delete lease --data 0
+start 1 cluster
+say "kept: an old copy takes what the only other keeper has"
+
 may_stop 1
 # The keeper cannot append to its file, nor put a new one in its place.
 if chattr +i 2/registers 2>/dev/null; then

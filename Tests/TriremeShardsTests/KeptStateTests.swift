@@ -56,6 +56,7 @@ import TriremeShards
             verdict(directory).report(at: new)
                 == KeeperReport(spareForDirectory: 1, spareForRegisters: 1, obstacle: nil, warnings: []))
         #expect(verdict(directory).report(at: new, mayVote: false).obstacle != nil)
+        #expect(verdict(directory, silent: [0, 1]).report(at: new, mayVote: false).obstacle == nil)
         #expect(verdict(directory, silent: [2]).report(at: new, fullDisks: [2]).warnings[0].contains("make room"))
     }
 

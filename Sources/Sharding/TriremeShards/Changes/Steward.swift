@@ -242,7 +242,7 @@ package final class Steward: Sendable {
             state.withLock { _ = $0.done.remove(.enrol) }
             logger.warning("\(HostKeepers.oldCopyWarning)")
             bell.sink.yield()
-        case .settleDoubt: try await base.keepers.settleDoubt()
+        case .settleDoubt: await base.keepers.settleDoubt()
         case .recordHold(let shard):
             // Each attempt reads the hold again, since the operator may release it meanwhile.
             try await proposer.change { directory in

@@ -248,7 +248,7 @@ final class DirectoryProposer: Sendable {
         }
     }
 
-    private func fetch(from hosts: [Int]) async {
+    func fetch(from hosts: [Int]) async {
         let others = hosts.filter { $0 != host && (hosts.count == 1 || network.health(of: $0) != .dead) }
         for await case (_, .newer(let decided)) in ask(others, .fetch(after: store.directory?.version ?? 0), after: nil)
         {

@@ -11,6 +11,7 @@ package final class HostKeepers: HostKeeping {
     private let registers: RegisterNode
     private let network: HostNetwork
     private let oldCopy: OldCopyWatch
+    private let hasCaughtUp: Atomic<Bool> = Atomic(false)
     private let hasToldOfFullDisk: Atomic<Bool> = Atomic(false)
 
     init(
@@ -87,20 +88,30 @@ package final class HostKeepers: HostKeeping {
     var isInDoubt: Bool { registers.doubt.withLock { $0.isOpen } }
 
     /// Has the other keepers spread the registers among themselves, so that an old file of this host does no harm ◆.
-    func settleDoubt() async throws(TriremeError) {
+    func settleDoubt() async {
         let me: Keeper = registers.me
-        // This host's copy of the directory is as old as its votes.
+        // This host's copy of the directory is as old as its votes, so it may name too few keepers.
+        await proposer.fetch(from: store.directory?.layout.members.prefix(16).map(\.id) ?? [])
         guard let (records, voters) = await proposer.callRoll(besides: me.host) else { return }
         if let keepers = records.registers, !keepers.isGathering, keepers.quorum.contains(me) {
             // An only keeper has nobody to ask.
             if keepers.quorum.isMet(by: (keepers.present + keepers.next).filter { $0 != me }) {
-                guard keepers.quorum.isMet(by: runningOthers(in: records)) else { return }
-                try await registers.spreadAmongOthers(keepers)
+                guard await spread(keepers, majority(in: records)) else { return }
             }
         } else if !KeeperQuorum(majoritiesOf: [records.keepers]).isMet(by: voters.union([me])) {
             return
         }
         registers.doubt.withLock { $0.close() }
+    }
+
+    /// Returns whether the other keepers have every value. While they are too few, this host at least takes what they have.
+    private func spread(_ keepers: RegisterKeepers, _ majority: RestartDoubt.Majority) async -> Bool {
+        let needsOwn: Bool = majority == .onlyWithThisHost
+        guard majority != .none, !needsOwn || !hasCaughtUp.load(ordering: .relaxed) else { return false }
+        // The report tells of keepers that do not vote, and the next review tries again.
+        guard (try? await registers.spread(keepers, asksOwnKeeper: needsOwn)) != nil else { return false }
+        hasCaughtUp.store(true, ordering: .relaxed)
+        return !needsOwn
     }
 
     private func majority(in records: Directory.Records) -> RestartDoubt.Majority {

@@ -64,7 +64,7 @@ package struct KeeperVerdict: Sendable {
                 "this host has lost its votes on the \($0.subject), and waits until the other keepers have replaced them"
             }
         let doubt: String? =
-            mayVote || !registers.contains { $0.keepers.contains(me) }
+            mayVote || registers.contains { $0.spare < 0 } || !registers.contains { $0.keepers.contains(me) }
             ? nil : "this host has just started, and compares its votes with the other hosts'"
         let weakest: Group? = registers.min { $0.spare < $1.spare }
         var warnings: [String] = isGathering ? ["registers: they are being set up or recovered, so calls wait"] : []

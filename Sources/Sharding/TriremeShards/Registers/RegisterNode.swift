@@ -25,6 +25,9 @@ final class RegisterNode: @unchecked Sendable {
         var isCancelled: Bool = false
     }
 
+    /// Whether the proposer in doubt asks this host's own keeper. Only the queue uses it.
+    private final class OwnKeeper { var isAsked: Bool = false }
+
     private static let callsMaximum: Int = 1_024
     /// Remote clients leave room for the host's own callers, such as a leader that has to renew.
     private static let remoteCallsMaximum: Int = 768
@@ -47,8 +50,8 @@ final class RegisterNode: @unchecked Sendable {
     private let queue: DispatchQueue = DispatchQueue(label: "trireme-registers")
     // Only the queue uses these.
     private let proposer: RegisterProposer
-    /// It never asks this host's own keeper.
     private let proposerInDoubt: RegisterProposer
+    private let own: OwnKeeper = OwnKeeper()
     private var alarm: UInt64 = .max
     private var isStopped: Bool = false
 
@@ -64,10 +67,10 @@ final class RegisterNode: @unchecked Sendable {
         }
         doubt = Mutex(RestartDoubt(hasStoredVotes: directory.isStored))
         proposer = Self.proposer(at: host) { network.tell($1, .registers, Self.messages.encode(.request($0))) }
-        proposerInDoubt = Self.proposer(at: host) { request, hosts in
+        proposerInDoubt = Self.proposer(at: host) { [own] request, hosts in
             // Release 0.8.0 knows only the second form.
             for message: Message in [.requestInDoubt(request), .request(request)] {
-                network.tell(hosts.filter { $0 != host }, .registers, Self.messages.encode(message))
+                network.tell(hosts.filter { $0 != host || own.isAsked }, .registers, Self.messages.encode(message))
             }
         }
         network.answer(.registers) { [weak self] bytes, reply in
@@ -191,9 +194,12 @@ final class RegisterNode: @unchecked Sendable {
         }
     }
 
-    /// Returns once the other keepers have every value among themselves.
-    func spreadAmongOthers(_ keepers: RegisterKeepers) async throws(TriremeError) {
+    /// Returns once a quorum of the keepers that are asked has every value.
+    func spread(_ keepers: RegisterKeepers, asksOwnKeeper: Bool) async throws(TriremeError) {
         _ = try await run { [self] (_, done: @escaping RegisterScan.Done) in
+            // A scan that has failed may have left reads behind.
+            proposerInDoubt.calls.cancelAll()
+            own.isAsked = asksOwnKeeper
             proposerInDoubt.calls.learn(keepers)
             RegisterScan(proposerInDoubt, done: done).spread()
             return nil
