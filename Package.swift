@@ -73,7 +73,8 @@ let engine = layer(
         "TriremeStateMachine",
         "TriremeStorage", "TriremeTransactions", "TriremeWire"),
     module("TriremeReports", "CTrireme", "TriremeCore", "TriremeRuntime", "TriremeStorage", "TriremeTransport"),
-    module("TriremePlacement", "CTrireme", "TriremeConfiguration", "TriremeRuntime", "TriremeStorage"),
+    module(
+        "TriremePlacement", "CTrireme", "TriremeConfiguration", "TriremeRuntime", "TriremeStorage", "TriremeTransport"),
     .target(name: "CTrireme"),
     .systemLibrary(name: "CLZ4"))
 

@@ -129,7 +129,7 @@ static void socket_life(uint32_t io) {
     if (!ok(trm_interface_find("lo", &lo, message, sizeof message), message)) return;
     trm_interface route;
     if (trm_route_find(lo.address, lo.address, &route) != 0) return;
-    uint32_t group = (239u << 24) | (77u << 16) | (9u << 8) | 9u;
+    trm_address group = {.low = (239u << 24) | (77u << 16) | (9u << 8) | 9u};
     trm_udp_options options = {.bind_address = group,
                                .bind_port = 29871,
                                .reuse_address = true,

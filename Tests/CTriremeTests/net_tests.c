@@ -9,18 +9,21 @@
 #include "harness.h"
 #include "net.h"
 
-static const uint32_t loopback = 0x7f000001, group = 0xef4d6301;  // 239.77.99.1
+static const trm_address loopback = {.low = 0x7f000001}, group = {.low = 0xef4d6301};  // 239.77.99.1
 
 TEST(net, addresses_are_read_and_written) {
-    uint32_t address = 0;
-    CHECK(trm_ipv4_parse("239.77.1.2", &address));
-    CHECK_EQUAL(address, 0xef4d0102);
-    char text[TRM_IPV4_TEXT_BYTES];
-    trm_ipv4_format(address + 14, text);
-    CHECK(strcmp(text, "239.77.1.16") == 0);
-    const char *const bad[] = {"", "1.2.3", "1.2.3.4.5", "256.1.1.1", "lo", "::1", "1.2.3.4 "};
-    for (size_t i = 0; i < 7; i++) CHECK(!trm_ipv4_parse(bad[i], &address));
-    CHECK(trm_ipv4_is_multicast(group) && !trm_ipv4_is_multicast(loopback));
+    trm_address address;
+    CHECK(trm_address_parse("239.77.1.2", &address) && !trm_address_is_v6(address));
+    CHECK_EQUAL(address.low, 0xef4d0102);
+    char text[TRM_ADDRESS_TEXT_BYTES];
+    const char *const good[] = {"239.77.1.16", "::1", "fd00:1:2:3:4:5:6:7"};
+    for (size_t i = 0; i < 3; i++) {
+        CHECK(trm_address_parse(good[i], &address) && trm_address_is_v6(address) == (i > 0));
+        trm_address_format(address, text);
+        CHECK(strcmp(text, good[i]) == 0);
+    }
+    const char *const bad[] = {"", "1.2.3", "1.2.3.4.5", "256.1.1.1", "lo", "[::1]", "1.2.3.4 "};
+    for (size_t i = 0; i < 7; i++) CHECK(!trm_address_parse(bad[i], &address));
 }
 
 TEST(net, loopback_is_found_by_name_and_by_address) {
@@ -30,8 +33,7 @@ TEST(net, loopback_is_found_by_name_and_by_address) {
     REQUIRE(trm_interface_find("127.0.0.1", &by_address, message, sizeof message) == 0);
     CHECK(memcmp(&by_name, &by_address, sizeof by_name) == 0);
     CHECK(by_name.loopback && by_name.up && by_name.index > 0);
-    CHECK_EQUAL(by_name.address, loopback);
-    CHECK_EQUAL(by_name.netmask, 0xff000000);
+    CHECK_EQUAL(by_name.address.low, loopback.low);
     CHECK(by_name.mtu_bytes >= 1500);
     int any = socket(AF_INET, SOCK_DGRAM, 0);
     CHECK_EQUAL(trm_interface_mtu(any, "lo"), by_name.mtu_bytes);
@@ -44,7 +46,7 @@ TEST(net, loopback_is_found_by_name_and_by_address) {
 }
 
 /// An unconnected receiver of `group` on loopback; returns its port in `port`.
-static int receiver(uint32_t joined, uint16_t *port) {
+static int receiver(trm_address joined, uint16_t *port) {
     char message[512] = "";
     trm_udp_options options = {.interface_index = 1, .interface_address = loopback, .groups = &joined,
                                .group_count = 1, .reuse_address = true, .bind_port = *port,
@@ -58,7 +60,7 @@ static int receiver(uint32_t joined, uint16_t *port) {
     return descriptor;
 }
 
-static int sender(uint32_t to, uint16_t port, bool loop) {
+static int sender(trm_address to, uint16_t port, bool loop) {
     char message[512] = "";
     trm_udp_options options = {.interface_index = 1, .interface_address = loopback, .loop = loop,
                                .connect_address = to, .connect_port = port};
@@ -76,7 +78,7 @@ static ssize_t next(int descriptor) {
 
 TEST(net, multicast_reaches_who_joined_and_nobody_else) {
     uint16_t port = 0;
-    int first = receiver(group, &port), second = receiver(group, &port), other = receiver(group + 1, &port);
+    int first = receiver(group, &port), second = receiver(group, &port), other = receiver((trm_address){.low = group.low + 1}, &port);
     int out = sender(group, port, true);
     CHECK_EQUAL(send(out, "hello", 5, 0), 5);
     CHECK_EQUAL(next(first), 5);
@@ -91,7 +93,7 @@ TEST(net, a_group_is_joined_anew) {
     int in = receiver(group, &port), out = sender(group, port, true);
     char message[512] = "";
     trm_udp_options options = {.interface_index = 1, .interface_address = loopback, .groups = &group, .group_count = 1};
-    struct ip_mreqn membership = {.imr_multiaddr = {.s_addr = htonl(group)}, .imr_ifindex = 1};
+    struct ip_mreqn membership = {.imr_multiaddr = {.s_addr = htonl(group.low)}, .imr_ifindex = 1};
     CHECK_EQUAL(setsockopt(in, IPPROTO_IP, IP_DROP_MEMBERSHIP, &membership, sizeof membership), 0);
     CHECK_EQUAL(send(out, "lost", 4, 0), 4);
     CHECK_EQUAL(next(in), -1);
@@ -150,18 +152,18 @@ TEST(net, refusals_are_sentences) {
     options.bind_port = granted.port;
     CHECK_EQUAL(trm_udp_open(&options, message, sizeof message), -EADDRINUSE);
     CHECK_SENTENCE(message, "ss -ulpn");
-    options = (trm_udp_options){.bind_address = 0xc6336401};  // 198.51.100.1
+    options = (trm_udp_options){.bind_address.low = 0xc6336401};  // 198.51.100.1
     CHECK_EQUAL(trm_udp_open(&options, message, sizeof message), -EADDRNOTAVAIL);
     CHECK_SENTENCE(message, "198.51.100.1");
-    uint32_t no_group = loopback;
+    trm_address no_group = loopback;
     options = (trm_udp_options){.groups = &no_group, .group_count = 1, .interface_index = 1};
     CHECK_EQUAL(trm_udp_open(&options, message, sizeof message), -EINVAL);
     CHECK_SENTENCE(message, "224.0.0.0");
     options = (trm_udp_options){.groups = &group, .group_count = 1, .interface_index = 9999};
     CHECK(trm_udp_open(&options, message, sizeof message) < 0);
     CHECK_SENTENCE(message, "interface 9999");
-    uint32_t many[1000];
-    for (uint32_t i = 0; i < 1000; i++) many[i] = group + i;
+    trm_address many[1000];
+    for (uint32_t i = 0; i < 1000; i++) many[i] = (trm_address){.low = group.low + i};
     options = (trm_udp_options){.groups = many, .group_count = 1000, .interface_index = 1};
     CHECK_EQUAL(trm_udp_open(&options, message, sizeof message), -ENOBUFS);
     CHECK_SENTENCE(message, "igmp_max_memberships");

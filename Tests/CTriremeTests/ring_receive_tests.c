@@ -13,7 +13,7 @@
 
 enum { RECEIVER, SENDER, LOG, FILES, BUFFERS = 4, STRIDE = 96 << 10 };
 
-static const uint32_t loopback = 0x7f000001, group = 0xef4d6305;  // 239.77.99.5
+static const trm_address loopback = {.low = 0x7f000001}, group = {.low = 0xef4d6305};  // 239.77.99.5
 static const uint16_t buffer_group = 3;
 
 /// One ring with a receiver and a sender of one multicast group.
@@ -159,7 +159,7 @@ TEST(receive, a_multicast_batch_lands_page_aligned_and_goes_to_the_log) {
         CHECK(!received.truncated);
         CHECK(memcmp(received.payload, frame, 128) == 0);
         CHECK(memcmp((uint8_t *)received.payload + 128, body, 61312) == 0);
-        CHECK_EQUAL(received.source_address, shape & TRM_RECEIVE_SOURCE ? loopback : 0);
+        CHECK_EQUAL(received.source_address.low, shape & TRM_RECEIVE_SOURCE ? loopback.low : 0);
         CHECK_EQUAL(received.source_port != 0, (shape & TRM_RECEIVE_SOURCE) != 0);
         if (shape & TRM_RECEIVE_TIME) {
             CHECK(received.arrival_nanoseconds >= before);
@@ -252,7 +252,7 @@ TEST(receive, gso_and_gro_make_a_round_trip) {
     REQUIRE(trm_receive_parse(buffer_of(&b, c.buffer), (uint32_t)c.result, shape, &received) == 0);
     CHECK_EQUAL(received.payload_bytes, SEGMENTED);
     CHECK_EQUAL(received.segment_bytes, SEGMENT);
-    CHECK_EQUAL(received.source_address, loopback);
+    CHECK_EQUAL(received.source_address.low, loopback.low);
     for (int i = 0; i < SEGMENTED; i++)
         CHECK_EQUAL(((uint8_t *)received.payload)[i], (uint8_t)(i / SEGMENT * 7 + i));
     close_bench(&b);
@@ -294,6 +294,6 @@ TEST(receive, buffer_rings_of_bad_sizes_are_refused) {
     CHECK(trm_ring_buffers_create(ring, 1, 8, &error) != NULL);
     CHECK(trm_ring_buffers_create(ring, 1, 8, &error) == NULL);
     CHECK_EQUAL(error, -EEXIST);
-    CHECK_EQUAL(trm_ring_receive_multishot(ring, 0, 1, 8, 1), -EINVAL);
+    CHECK_EQUAL(trm_ring_receive_multishot(ring, 0, 1, 16, 1), -EINVAL);
     trm_ring_destroy(ring);
 }

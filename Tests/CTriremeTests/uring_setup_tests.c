@@ -69,6 +69,41 @@ TEST(uring, a_seccomp_filter_is_named) {
     else CHECK_EQUAL(status, 0);
 }
 
+static unsigned refused_part;
+
+static int create_without_a_part(void) {
+    struct sock_filter filter[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, refused_part ? SYS_io_uring_register : SYS_io_uring_enter, 0, 3),
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 24),  // the second argument
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, refused_part, 0, refused_part ? 1 : 0),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EINVAL),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+    };
+    struct sock_fprog program = {6, filter};
+    if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0 || prctl(PR_SET_SECCOMP, 2, &program) < 0) return 77;
+    char message[512] = "";
+    trm_ring *ring = NULL;
+    trm_ring_options options = trm_ring_default_options(8);
+    unsetenv("TRIREME_IO");
+    if (trm_ring_create(&ring, &options, message, sizeof message) != 0) return 1;
+    bool has_fallen_back = (trm_ring_features(ring) & TRM_RING_THREADS) && strstr(message, "refuses");
+    trm_ring_destroy(ring);
+    return has_fallen_back ? 0 : 2;
+}
+
+TEST(uring, a_refused_part_makes_it_fall_back) {
+    if (harness_lacks_uring()) return;
+    // io_uring_enter, and the registration of files, of their updates, and of a ring of buffers.
+    const unsigned parts[] = {0, 2, 6, 22};
+    for (size_t i = 0; i < 4; i++) {
+        refused_part = parts[i];
+        int status = harness_child(create_without_a_part);
+        if (status == 77) return harness_skip("this kernel has no seccomp filters");
+        CHECK_EQUAL(status, 0);
+    }
+}
+
 TEST(uring, creation_uses_what_there_is_and_falls_back) {
     if (harness_lacks_uring()) return;
     trm_ring_options all = trm_ring_default_options(16);

@@ -58,7 +58,7 @@ fi
 
 for id in 0 1 2; do start_on_device $id --format; done
 for id in 0 1 2; do eventually 60 ready $id || die "replica $id does not start"; done
-grep -q 'Completions arrive by interrupt' replica-0.log || die "nobody says that a loop device cannot be polled"
+grep -q 'pollLogDevice has no effect' replica-0.log || die "nobody says that pollLogDevice has no effect"
 add
 cp "${LOOPS[1]}" during-the-run
 for command in verify stat inspect; do "$TRIREME" log $command 0 >looked.log || die "log $command beside a replica"; done

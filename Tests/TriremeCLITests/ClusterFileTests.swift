@@ -129,11 +129,34 @@ import TriremeTerminal
         #expect(try parse(ClusterFileText.json(configuration).text) == configuration)
     }
 
+    @Test func theNetworksSettingsAreReadBackAndChecked() throws {
+        var usual = try parse(Self.file())
+        for id in 0..<3 { usual.members[id].address = "fd00::\(id + 1)" }
+        (usual.group.ttl, usual.dscp, usual.members[0].bindAddress) = (4, 46, "fd01::1")
+        usual.members[1].adminAddress = "[::]:7401"
+        #expect(try parse(ClusterFileText.json(usual).text) == usual)
+        let faults: [(String, (inout Configuration) -> Void)] = [
+            ("group.ttl is 0", { $0.group.ttl = 0 }), ("dscp is 64", { $0.dscp = 64 }),
+            ("either IPv4 or IPv6", { $0.members[2].address = "10.0.0.3" }),
+            ("either IPv4 or IPv6", { $0.members[0].bindAddress = "10.0.0.3" }),
+            ("link-local", { $0.members[2].address = "fe80::3%eth0" }),
+            ("without brackets", { $0.members[2].address = "[fd00::3]" }),
+            ("its own interface", { $0.members[0].bindAddress = "::" }),
+            ("[fd00::2]:7500", { $0.members[1].adminAddress = "fd00::2:7401" }),
+            ("no other machine reaches", { $0.members[0].bindAddress = "::1" }),
+            ("mtu is 1000", { $0.mtu = 1_000 }), ("take level out", { $0.level = 19 }),
+        ]
+        for (words, change) in faults {
+            var wrong = usual
+            change(&wrong)
+            #expect(refusal(ClusterFileText.json(wrong).text).contains(words))
+        }
+    }
+
     @Test func logDevicesAreReadBackAndChecked() throws {
         var configuration = try parse(Self.file())
         func refusal() -> String { self.refusal(ClusterFileText.json(configuration).text) }
         configuration.members[1].pollsLogDevice = true
-        #expect(refusal().contains("pollLogDevice but no logDevice"))
         configuration.members[1].logDevice = "nvme0n1"
         #expect(refusal().contains("an absolute path is needed"))
         configuration.members[1].logDevice = "/dev/disk/by-id/a"

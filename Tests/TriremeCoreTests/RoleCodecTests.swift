@@ -1,8 +1,8 @@
 // Members entries with roles, and messages with more lanes than founders: seeded values come back as they were, and garbage never traps.
 import Testing
-import TriremeCore
 
 @testable import CoreCluster
+import TriremeCore
 
 extension CoreRandom {
     fileprivate mutating func within(_ range: ClosedRange<Int>) -> Int {
@@ -36,7 +36,8 @@ extension CoreRandom {
         }
         var members = shape.inEpoch(2)
         for member in set(within(1...15)) {
-            members.seats[member.index] = Seat(since: generation(), address: UInt32(truncatingIfNeeded: next()))
+            members.seats[member.index] = Seat(
+                since: generation(), address: IPAddress(v4: UInt32(truncatingIfNeeded: next())))
         }
         return members
     }
@@ -70,6 +71,33 @@ extension CoreRandom {
             return reader.isComplete ? entry : nil
         }
     }
+
+    @Test func entriesKeepWholeIPv6Addresses() throws {
+        var random = CoreRandom(seed: 2)
+        for _ in 0..<200 {
+            var members = random.members()
+            let seat = random.within(0...14)
+            members.seats[seat].address = IPAddress(high: random.next(), middle: 0xFFFF, low: 1)
+            let (sent, written) = (Entry(members), bytes { $0.put(Entry(members), members: 3) })
+            #expect(entry(written, founders: 3)?.membership(at: members.slot) == members)
+            #expect(written.count == WireWriter.bytes(of: sent, members: 3))
+            members.seats[seat].address.high ^= 1 << random.below(64)
+            #expect(Entry(members) != sent && Entry(members).hash62 != sent.hash62)
+        }
+    }
+
+    @Test(arguments: [IPAddress.loopback(v6: true), IPAddress(high: .max, middle: 7, low: 9), 0x0A00_0001])
+    func requestsKeepTheirAddress(address: IPAddress) {
+        let member = ReplicaID(14)
+        for request in [
+            MemberRequest.seat(SeatChange(member, address: address)),
+            .shape(.add(member, as: .voter, at: address, to: .three)),
+        ] {
+            let written = bytes { request.encode(epoch: 3, into: &$0) }
+            #expect(written.withUnsafeBytes { MemberRequest.decode($0, epoch: 3) } == request)
+        }
+    }
+
     /// Runs a check with every number of founders and every width.
     private func forEachWidth(_ check: (_ founders: Int, _ width: Int, inout CoreRandom) throws -> Void) rethrows {
         var random = CoreRandom(seed: 1)
@@ -141,7 +169,7 @@ extension CoreRandom {
         var entries: [Entry] = []
         for slot: UInt64 in 1...1_200 {
             var (members, cut) = (Membership(epoch: 9), random.cut(2 + Int(slot / 90)))
-            (members.shape, members.seats[5].address, cut[0]) = (.three, UInt32(slot), .empty)
+            (members.shape, members.seats[5].address, cut[0]) = (.three, IPAddress(v4: UInt32(slot)), .empty)
             for lane in 0..<Limits.members where !cut[lane].isEmpty { cut[lane].generation = g1 }
             entries.append(random.below(4) == 0 ? Entry(members) : Entry(cut))
             single.entries(from: slot, entries.suffix(1))

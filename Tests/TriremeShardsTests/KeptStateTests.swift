@@ -69,7 +69,9 @@ import TriremeShards
             return doubt.mayVote
         }
         #expect([wait(1, .onlyWithThisHost), wait(600, .none), wait(5, .withoutThisHost)] == [false, false, false])
-        #expect(wait(2, .onlyWithThisHost) && wait(1, .none) && doubt.isOpen)
+        #expect(!wait(2, .onlyWithThisHost), "it has not copied from the keeper that runs")
+        doubt.hasCaughtUp = true
+        #expect(wait(0, .onlyWithThisHost) && wait(1, .none) && doubt.isOpen)
         #expect(RestartDoubt(hasStoredVotes: false).mayVote)
     }
 

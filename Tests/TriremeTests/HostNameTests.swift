@@ -10,12 +10,12 @@ import Trireme
         }
         return Configuration(clusterID: .random(), members: members, interface: "eth1")
     }
-    private static func lookUp(_ name: String) throws(HostName.Failure) -> [UInt32] {
+    private static func lookUp(_ name: String) throws(HostName.Failure) -> [IPAddress] {
         switch name {
         case "a.example", "alias": [0x0A00_0001]
         case "b.example": [0x0A00_0002]
         case "two.example": [0x0A00_0003, 0x0A01_0003]
-        case "only-ipv6.example": []
+        case "only-ipv6.example": [IPAddress("fd00::1")!]
         case "here": [0x7F00_0101]
         case "group.example": [0xEF00_0001]
         default: throw HostName.Failure("Name or service not known")
@@ -44,6 +44,9 @@ import Trireme
         let resolved = try configuration.resolved(for: 0, Self.lookUp)
         #expect(resolved.members.map(\.address) == ["10.0.0.1", "gone.invalid", "10.0.0.9"])
         #expect(throws: TriremeError.self) { try configuration.resolved(for: 1, Self.lookUp) }
+        let mixed = try cluster("a.example", "only-ipv6.example", "b.example").resolved(for: 0, Self.lookUp)
+        #expect(mixed.members.map(\.address) == ["10.0.0.1", "only-ipv6.example", "10.0.0.2"])
+        #expect(Configuration.Member(id: 0, address: "FD00:0::09").address == "fd00::9")
     }
 
     @Test func aSilentMemberIsTriedByItsNameAndByACorrectedEntry() {
@@ -72,7 +75,7 @@ import Trireme
     @Test func aNameThatLeadsNowhereIsRefused() {
         let cases: [(Configuration, [String])] = [
             (cluster("a.example", "gone.invalid", "10.0.0.9"), ["member 1 has address \"gone.invalid\"", "not known"]),
-            (cluster("only-ipv6.example", "b.example", "10.0.0.9"), ["member 0", "no IPv4 address"]),
+            (cluster("only-ipv6.example", "b.example", "10.0.0.9"), ["member 0", "it has only fd00::1"]),
             (cluster("a.example", "two.example", "10.0.0.9"), ["member 1", "10.0.0.3, 10.1.0.3"]),
             (cluster("here", "b.example", "10.0.0.9"), ["\"here\" is 127.0.1.1 on this machine"]),
             (cluster("a.example", "alias", "10.0.0.9"), ["0 and 1 both have respPort 6379 at 10.0.0.1"]),
@@ -82,6 +85,15 @@ import Trireme
             let sentence = refusal(configuration)
             for part in parts { #expect(sentence.contains(part), "\(sentence) should say \(part)") }
         }
+    }
+
+    @Test(arguments: [
+        "::", "::1", "fd00::", "1:0:0:2::3", "1::2:0:0:3:4", "1:0:2:3:4:5:6:7", "ff15::ef4d:101", "10.0.0.1",
+    ])
+    func anAddressIsWrittenAsItWasRead(text: String) throws {
+        let address = try #require(IPAddress(text))
+        #expect("\(address)" == text && IPAddress(bytes: address.bytes) == address)
+        #expect(HostPort("\(HostPort(address: address, port: 7))")?.address == address)
     }
 
     @Test func aMistypedAddressIsNoName() throws {

@@ -12,7 +12,7 @@ import TriremeRuntime
     ) -> String {
         var report = ReplicaReport(members: 3)
         for id in 0..<3 {
-            report.members[id].address = 0x0A00_0001 + UInt32(id)
+            report.members[id].address = IPAddress(v4: 0x0A00_0001).advanced(by: id)
             report.members[id].isVoting = !down.contains(id)
             report.members[id].silentNanoseconds = down.contains(id) ? .max : 1
         }
@@ -25,7 +25,7 @@ import TriremeRuntime
         }
     }
     private let two = ReplicaID(2)
-    private let spare: UInt32 = 0x0A00_0009
+    private let spare: IPAddress = 0x0A00_0009
 
     @Test func slipsAreRefused() {
         #expect(plan(SeatChange(two)).contains("is healthy"))
@@ -42,7 +42,7 @@ import TriremeRuntime
         for keepsData in [false, true] {
             #expect(plan(SeatChange(two, address: spare, keepsData: keepsData), down: [1]).contains("not a quorum"))
         }
-        for address: UInt32 in [0xEF4D_0101, 0x7F00_0001, 0xFFFF_FFFF, 0x0A00_0002] {
+        for address: IPAddress in [.loopback(v6: true), 0xEF4D_0101, 0x7F00_0001, 0xFFFF_FFFF, 0x0A00_0002] {
             #expect(plan(SeatChange(two, address: address), down: [2]).contains("cannot be the address"))
         }
     }

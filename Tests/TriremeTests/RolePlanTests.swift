@@ -21,7 +21,7 @@ private struct Members {
         report = ReplicaReport(members: count)
         try show()
     }
-    static func address(_ id: Int) -> UInt32 { 0x0A00_0001 + UInt32(id) }
+    static func address(_ id: Int) -> IPAddress { IPAddress(v4: 0x0A00_0001).advanced(by: id) }
 
     private mutating func show() throws {
         report.quorums = try report.shape.checkedQuorums(founding: founding)
@@ -126,7 +126,7 @@ extension ChangeRequest {
 
     @Test func onlyTheUsualLoopbackAddressIsSharedWithoutANumber() throws {
         var members = try Members(3)
-        for id in 0..<3 { members.report.members[id].address = 0x7F00_0001 + UInt32(id) }
+        for id in 0..<3 { members.report.members[id].address = IPAddress(v4: 0x7F00_0001).advanced(by: id) }
         #expect(members.answer(.add(address: 0x7F00_0002, role: .voter, id: nil)).contains("1 is at 127.0.0.2 already"))
         #expect(members.answer(.add(address: 0x7F00_0002, role: .learner, id: nil)).hasPrefix("refused"))
         #expect(try members.plan(.add(address: 0x7F00_0002, role: .learner, id: 3)).member == 3)

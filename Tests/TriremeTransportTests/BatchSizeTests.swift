@@ -66,6 +66,6 @@ import TriremeTransport
             return try Node(options).network.batchesThatFit(otherLanes: 2)
         }
         #expect(try start(4_096) > 8)
-        #expect(throws: TransportError.self) { _ = try start(61_440) }
+        #expect(try start(61_440) < 2)
     }
 }

@@ -22,7 +22,7 @@ private final class Receiver {
         network.mtuBytes = 1_500
         node = try Node(network)
         startedAt = trm_monotonic_nanoseconds()
-        (options.connect_address, options.connect_port) = (127 << 24 | 1, place.port)
+        (options.connect_address, options.connect_port) = (IPAddress.loopback(v6: false).shim, place.port)
         options.segment_bytes = UInt16(WireFormat.fragmentHeaderBytes + Self.sliceBytes)
         let fragments = Self.fragments(TestBatch(lane: 1, sequence: 1_000))
         for sent in 1...50 {

@@ -31,7 +31,7 @@
 
         init(
             _ id: Int, _ ring: KeyRing = keyRing([secret(1)]), mtuBytes: Int = 1_500, firstCounter: UInt64 = 0,
-            group: UInt16 = 7, cluster: DatagramCluster = Loopback.cluster, at address: UInt32? = nil
+            group: UInt16 = 7, cluster: DatagramCluster = Loopback.cluster, at address: IPAddress? = nil
         ) {
             self.id = id
             self.ring = ring
@@ -47,7 +47,7 @@
         }
         deinit { memory.deallocate() }
 
-        static func address(_ member: Int) -> UInt32 { 10 << 24 | UInt32(member + 1) }
+        static func address(_ member: Int) -> IPAddress { IPAddress(v4: 0x0A00_0001).advanced(by: member) }
         var inUse: UInt16 { framing.encryption!.keys(of: ReplicaID(id)).inUse }
         private func written(_ count: Int) -> [UInt8] { Array(UnsafeRawBufferPointer(start: memory, count: count)) }
 
@@ -78,12 +78,14 @@
             return all
         }
 
-        @discardableResult func receive(_ datagram: [UInt8], from source: UInt32? = nil) -> Result {
+        @discardableResult func receive(_ datagram: [UInt8], from source: IPAddress? = nil) -> Result {
             var copy = datagram
             answer = nil
             return copy.withUnsafeMutableBytes { bytes in
                 let source =
-                    source ?? (datagram[26] == 0 ? Self.address(Int(datagram[6])) : datagram.span.bytes.word32(36))
+                    source
+                    ?? (datagram[26] == 0
+                        ? Self.address(Int(datagram[6])) : IPAddress(v4: datagram.span.bytes.word32(36)))
                 switch framing.receive(bytes, from: source, free: &free, counters: &counters).message {
                 case .control(_, _, let body): return .control(Array(body))
                 case .batch(let batch): return .batch(Array(bytes[Limits.headerBytes..<batch.frameBytes]))

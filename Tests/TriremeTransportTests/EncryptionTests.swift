@@ -96,6 +96,13 @@
             #expect(a.receive(EncryptingMember(0).control(kind: .probe), from: 99) == .refused(.address))
         }
 
+        @Test func aWholeIPv6AddressIsAuthenticated() {
+            let (own, other) = (IPAddress(high: 1, middle: 0, low: 9), IPAddress(high: 2, middle: 0, low: 9))
+            let greeting = EncryptingMember(1, at: own).greetings(now: 1)[0].datagram
+            #expect(a.receive(greeting, from: other) == .refused(.authentication))
+            #expect(a.receive(greeting, from: own) == .greeting)
+        }
+
         @Test func aRecordedGreetingFromAnUnknownAddressIsAnsweredRarely() {
             let recorded = EncryptingMember(1, at: 99).greetings(now: 1)[0].datagram
             #expect((0..<100).count { _ in a.receive(recorded) == .greeting && a.answer != nil } == 1)

@@ -66,7 +66,7 @@ private final class Link {
         return datagrams
     }
 
-    func receive(_ datagram: [UInt8], from source: UInt32 = 10 << 24 | 2, spare: ProvidedBuffer? = nil) -> [Result] {
+    func receive(_ datagram: [UInt8], from source: IPAddress = 0x0A00_0002, spare: ProvidedBuffer? = nil) -> [Result] {
         var copy = datagram
         return copy.withUnsafeMutableBytes { all in
             var (rest, results) = (all, [Result]())

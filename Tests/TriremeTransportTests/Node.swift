@@ -172,8 +172,8 @@ enum Loopback {
     static func options(_ me: Int, of members: Int, at place: (port: UInt16, group: UInt32)) -> UDPNetworkOptions {
         UDPNetworkOptions(
             origin: DatagramOrigin(cluster: cluster, group: 7, me: ReplicaID(me)),
-            members: (0..<members).map { .init(id: ReplicaID($0), address: 127 << 24 | 1) }, interface: "lo",
-            multicastAddress: place.group, port: place.port)
+            members: (0..<members).map { .init(id: ReplicaID($0), address: .loopback(v6: false)) }, interface: "lo",
+            multicastAddress: IPAddress(v4: place.group), port: place.port)
     }
 
     static func nodes(_ count: Int, _ change: (inout UDPNetworkOptions, Int) -> Void = { _, _ in }) throws -> [Node] {

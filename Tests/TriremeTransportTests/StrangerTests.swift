@@ -7,7 +7,7 @@ import TriremeTransport
 @Suite struct StrangerNoticeTests {
     static let second: UInt64 = 1_000_000_000
     static func stranger(_ last: UInt32, _ member: Int = 1) -> Stranger {
-        Stranger(address: 10 << 24 | last, member: ReplicaID(member))
+        Stranger(address: IPAddress(v4: 10 << 24 | last), member: ReplicaID(member))
     }
 
     @Test func eachIsToldOnceAndAgainAfterAnHour() {
@@ -66,7 +66,7 @@ import TriremeTransport
 
 /// Loopback has sixteen million addresses, so members, strangers and copies can live at different ones of them.
 @Suite(.serialized) struct StrangerNetworkTests {
-    static func local(_ last: UInt32) -> UInt32 { 127 << 24 | last }
+    static func local(_ last: UInt32) -> IPAddress { IPAddress(v4: 127 << 24 | last) }
 
     /// Member i at 127.0.0.(i + 1), but for those whose addresses are given.
     static func options(
@@ -210,9 +210,9 @@ import TriremeTransport
 
     /// 198.51.100.0/24 is for documentation: no machine has an address of it. Nothing is sent, since no socket is opened there.
     @Test func aReplicaThatIsStartedOnTheWrongMachineSaysWhere() throws {
-        func refusal(former: UInt32?) -> String {
+        func refusal(former: IPAddress?) -> String {
             var options = Self.options(1, of: 2, at: Loopback.place())
-            options.members[1].address = 198 << 24 | 51 << 16 | 100 << 8 | 7
+            options.members[1].address = IPAddress(v4: 198 << 24 | 51 << 16 | 100 << 8 | 7)
             options.members[1].formerAddress = former
             do {
                 _ = try Node(options)
@@ -221,7 +221,7 @@ import TriremeTransport
         }
         #expect(
             refusal(former: nil)
-                == "members[1].address is 198.51.100.7, which no interface of this machine has (`ip address` lists them): start replica 1 on the machine that has it, or correct members[1].address"
+                == "members[1].address is 198.51.100.7, which no interface of this machine has (`ip address` lists them): start replica 1 on the machine that has it, or correct members[1].address; behind NAT, add the machine's own address as bindAddress"
         )
         #expect(
             refusal(former: Self.local(1))

@@ -37,25 +37,21 @@ import TriremeTransport
         #expect(receiver.network.windowBatches(otherLanes: 1) == said * 3 / 4)
     }
 
-    @Test func tooLittleIsRefusedInOneSentence() throws {
+    @Test func tooLittleGetsAWarning() throws {
         let plan = FragmentPlan(mtuBytes: 65_535, segmentationOffload: true)
-        func refusal(_ bytes: Int, _ lanes: Int) -> TransportError? {
-            SocketAccounting.refusal(grantedBytes: bytes, batchBytes: 61_440, plan: plan, otherLanes: lanes)
+        func refusal(_ bytes: Int, _ lanes: Int) -> String? {
+            SocketAccounting.warning(grantedBytes: bytes, batchBytes: 61_440, plan: plan, otherLanes: lanes)
         }
         // Twice of an untuned machine's 212,992: six batches.
         #expect(
             SocketAccounting.batchesThatFit(grantedBytes: 425_984, batchBytes: 61_440, plan: plan, otherLanes: 1) == 6)
         #expect(refusal(425_984, 3) == nil)
         #expect(refusal(0, 0) == nil, "a cluster of one")
-        let message = try #require(refusal(425_984, 4)).message
-        #expect(
-            message
-                == "socket receive buffer: 425984 bytes granted, 504800 needed for 2 batches of 61440 bytes from each of 4 other members; `sysctl -w net.core.rmem_max=252400`"
-        )
+        #expect(refusal(425_984, 4)?.contains("`sysctl -w net.core.rmem_max=252400`") == true)
         #expect(refusal(2 * 252_400, 4) == nil, "the command mends it")
-        #expect(throws: TransportError.self) {
-            _ = try Loopback.nodes(3) { options, _ in options.receiveBufferBytes = 100_000 }
-        }
+        let nodes = try Loopback.nodes(3) { options, _ in options.receiveBufferBytes = 100_000 }
+        let warning = nodes[0].network.bufferWarning
+        #expect(warning?.contains("has 200000 bytes") == true)
     }
 
     @Test func impossibleOptionsAreRefusedByName() {
@@ -70,7 +66,7 @@ import TriremeTransport
         #expect(refusal { $0.members = [] }.hasPrefix("members:"))
         #expect(refusal { $0.members[1].id = ReplicaID(0) }.hasPrefix("members:"))
         #expect(refusal { $0.origin.me = ReplicaID(9) }.hasPrefix("members: replica 9"))
-        #expect(refusal { $0.multicastAddress = 10 << 24 }.hasPrefix("group:"))
+        #expect(refusal { $0.multicastAddress = 0x0A00_0000 }.hasPrefix("group:"))
         #expect(refusal { $0.port = 65_530 }.hasPrefix("group: port"))
         #expect(refusal { $0.batchBytes = 61_441 }.hasPrefix("batchBytes:"))
         #expect(refusal { $0.mtuBytes = 100 }.hasPrefix("mtuBytes:"))

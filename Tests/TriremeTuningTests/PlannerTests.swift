@@ -170,6 +170,21 @@ enum Server: CaseIterable {
                 && file.neighbours(of: 1, hostAddresses: [0x0A00_0003]) == [1, 2, 3])
     }
 
+    @Test func threadsAndBuffersStayNearACardWhoseNodeIsTaken() throws {
+        var epyc = Server.epyc7451.topology
+        let distances = Dictionary(
+            uniqueKeysWithValues: (0..<8).map { a in
+                (a, Dictionary(uniqueKeysWithValues: (0..<8).map { ($0, a / 4 == $0 / 4 ? 16 : 32) }))
+            })
+        // The card's socket has two cores left on each other node, and the other socket all of its own.
+        for cpu in 0..<96 { epyc.cpus[cpu].isAllowed = cpu % 48 >= 24 || cpu % 48 >= 6 && cpu % 6 < 2 }
+        epyc.nodes = NUMANodes(distances: distances, withMemory: [2, 7])
+        let placement = try plan(epyc, [.init(card: card(on: 0))]).placements[0]
+        let cpus = [try #require(placement.reactorCPU)] + placement.executionCPUs + placement.frontEndCPUs
+        #expect(cpus.count >= 3 && cpus.allSatisfy { epyc[$0]!.node < 4 }, "\(cpus)")
+        #expect(placement.node == 2)
+    }
+
     @Test func theKernelsFilesTellCPUsCardsAndDisks() throws {
         let root = try FakeRoot([
             "sys/devices/system/cpu/online": "0-15\n", "sys/devices/system/cpu/isolated": "\n",
@@ -196,7 +211,8 @@ enum Server: CaseIterable {
         }
         let files = KernelFiles(root: root.path)
         let card = NetworkCard("bond0.7", files)
-        #expect(Topology(files) == dell && card.ports == ["ens1"] && card.node == 1 && card.interrupts == [70])
+        #expect(
+            Topology(files).cpus == dell.cpus && card.ports == ["ens1"] && card.node == 1 && card.interrupts == [70])
         #expect([(259, 1), (253, 0), (8, 0)].map { DiskDevice(major: $0, minor: $1).node(files) } == [1, 1, nil])
         #expect(DiskDevice(major: 253, minor: 0).disks(files) == ["/sys/devices/pci1/nvme0n1"])
     }

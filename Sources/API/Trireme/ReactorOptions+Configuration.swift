@@ -49,7 +49,7 @@ extension ReactorOptions {
         core.timing.suspicionBounds = UInt64(suspicion.min) * 1_000_000...UInt64(suspicion.max) * 1_000_000
         core.timing.longestNanoseconds = UInt64(configuration.timeouts.electionMaxMilliseconds) * 1_000_000
         core.timing.callNanoseconds =
-            configuration.member(replica)?.address.hasPrefix("127.") == true ? 15_000_000 : 200_000_000
+            IPAddress.isLoopback(configuration.member(replica)?.address ?? "") ? 15_000_000 : 200_000_000
         core.announced = configuration.announcedMembers
         core.gathersVotes = configuration.gathersVotes ?? (quorums.members >= Configuration.gatheringMembers)
         core.skipsLost = configuration.skipsLostCommands
@@ -107,13 +107,19 @@ extension ReactorOptions {
             }
             addresses.append(
                 UDPNetworkOptions.Member(
-                    id: ReplicaID(member.id), address: IPv4.parse(member.address) ?? 0,
-                    formerAddress: member.formerAddress.flatMap(IPv4.parse)))
+                    id: ReplicaID(member.id), address: IPAddress(member.address) ?? 0,
+                    formerAddress: member.formerAddress.flatMap { IPAddress($0) }))
         }
         let interface = configuration.interface(of: replica)
-        let network = UDPNetworkOptions(
+        var network = UDPNetworkOptions(
             origin: origin, members: addresses, interface: interface.name,
-            multicastAddress: try Self.address(configuration.group.address), port: configuration.group.port)
+            multicastAddress: configuration.group.firstAddress(v6: configuration.prefersV6) ?? 0,
+            port: configuration.group.port)
+        network.bindAddress = own.bindAddress.flatMap { IPAddress($0) }
+        (network.ttl, network.dscp) = (UInt8(configuration.group.ttl), UInt8(configuration.dscp))
+        if !network.hasMulticast { network.joinedLanes = 0 }
+        let hasMulticast: Bool = network.hasMulticast && configuration.members.allSatisfy { $0.bindAddress == nil }
+        if !hasMulticast, engine.way == .multicast { engine.way = .unicast }
         if let link = HostLink(network) {
             if let rate = link.bytesPerSecond { engine.catchUpLinkBytesPerSecond = rate }
             engine.isOnLoopback = link.isLoopback
@@ -141,7 +147,10 @@ extension ReactorOptions {
         partitions = configuration.partitions
         busyPollMicroseconds = UInt32(configuration.busyPollMicroseconds ?? 0)
         logDevice = own.logDevice
-        pollsLogDevice = own.pollsLogDevice
+        if own.pollsLogDevice {
+            machineWarnings.append(
+                "pollLogDevice has no effect, since polled writes can hang on Linux 6.1: take it out")
+        }
         introduction = Introduction(
             hostName: HostName.isNeeded(own.address) ? own.address : nil, adminAddress: own.adminAddress)
         // A shard's ports follow from those of its host.
@@ -149,7 +158,7 @@ extension ReactorOptions {
         self.network.batchBytes = configuration.batchBytes
         self.network.mtuBytes = configuration.mtu
         if configuration.sendsPacketsOnLoopback { self.network.paces = true }
-        self.network.unicastOnly = configuration.way != .multicast
+        self.network.unicastOnly = engine.way != .multicast
         io =
             switch configuration.io {
             case .automatic: UInt32(TRM_IO_AUTOMATIC)
@@ -177,12 +186,5 @@ extension ReactorOptions {
                     + (newest == 0 ? ", which a ReplicatedService declares as static" : ""))
         }
         return version
-    }
-
-    private static func address(_ text: String) throws(TriremeError) -> UInt32 {
-        guard let address = IPv4.parse(text) else {
-            throw TriremeError(.invalidConfiguration, "address: \"\(text)\" is not an IPv4 address such as 10.0.0.1")
-        }
-        return address
     }
 }

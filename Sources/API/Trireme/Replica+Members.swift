@@ -11,7 +11,7 @@ extension Replica {
     /// returns at once.
     ///
     /// - Parameters:
-    ///   - address: IPv4 address or host name at which the others reach the new machine; `nil`: where they reached the former one.
+    ///   - address: IP address or host name at which the others reach the new machine; `nil`: where they reached the former one.
     ///   - force: replace a healthy member at its own address, and ask although the others seem to be no quorum.
     /// - Throws: `invalidArgument` or `unavailable` where nothing was changed and nothing will be. `outcomeUnknown` where the change may still
     ///   take effect: call again to find out. A task that is cancelled withdraws the change.
@@ -45,7 +45,7 @@ extension Replica {
     /// A repeated call returns the same number. At a loopback address it does so only until that member has started.
     ///
     /// - Parameters:
-    ///   - address: IPv4 address or host name at which the others reach the new machine.
+    ///   - address: IP address or host name at which the others reach the new machine.
     ///   - id: its number, 0 to 14; `nil`: the lowest vacant one.
     ///   - force: go on although the cluster would survive less than it should, or another member has that address.
     /// - Returns: the member's number.
@@ -60,7 +60,7 @@ extension Replica {
     package func addMember(address: String, role: MemberRole, id: Int?, force: Bool, provided isWanted: () -> Bool)
         async throws(TriremeError) -> Int
     {
-        let found = await awayFromTasks { Result { () throws(TriremeError) in try ReplicaHost.address(address) } }
+        let found = await awayFromTasks { [host] in Result { () throws(TriremeError) in try host.address(address) } }
         return try await change(.add(address: found.get(), role: role, id: id), force: force, provided: isWanted)!
     }
 
@@ -150,17 +150,20 @@ extension ReplicaHost {
                 "\(member) is \(found); the others are \(others.map(String.init).joined(separator: ", "))")
         }
         var change = SeatChange(ReplicaID(member), keepsData: keepsData)
-        if let address { change.address = try Self.address(address) }
+        if let address { change.address = try self.address(address) }
         return change
     }
 
     /// The address of one machine. May look up a name.
-    package static func address(_ text: String) throws(TriremeError) -> UInt32 {
-        let isHost = IPv4.parse(text) != nil || HostName.isValid(text)
-        let address = isHost ? try HostName.onlyAddress(text, "the new address is \"\(text)\"") : 0
+    package func address(_ text: String) throws(TriremeError) -> IPAddress {
+        let isHost = IPAddress(text) != nil || HostName.isValid(text)
+        let report = board.report
+        let isV6: Bool = report.members[report.me].address.isV6
+        let address = isHost ? try HostName.onlyAddress(text, "the new address is \"\(text)\"", prefersV6: isV6) : 0
         guard address != 0 else {
             throw TriremeError(
-                .invalidArgument, "address is \"\(text)\"; an IPv4 address such as 10.0.0.9 or a host name is needed")
+                .invalidArgument,
+                "address is \"\(text)\"; an IP address such as 10.0.0.9 or fd00::9, or a host name is needed")
         }
         guard !HostName.isBroadcast(address) else {
             throw TriremeError(

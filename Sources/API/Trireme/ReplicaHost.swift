@@ -83,6 +83,11 @@ package final class ReplicaHost: Sendable {
         let isWitness = configuration.member(replica)?.role == .witness
         if !isWitness { try check(machine, configuration) }
         let machine = isWitness ? StateMachines(NoStateMachine()) : machine
+        configuration.awaitOwnName(of: replica) {
+            logger.warning("\($0)")
+        } goesOn: {
+            goesOn(StartProgress(readBytes: 0, snapshotBytes: 0))
+        }
         var chosen = try ReactorOptions(
             configuration, replica: replica, dataDirectory: dataDirectory, format: format, countersPath: countersPath,
             newestVersion: machine.newestVersion, placement: placement, replicasHere: replicasHere, logger: logger)

@@ -6,12 +6,7 @@ extension Configuration {
             func refusal(_ text: String) -> TriremeError {
                 TriremeError(.invalidConfiguration, "members: member \(member.id) has \(text)")
             }
-            guard let path = member.logDevice else {
-                guard member.pollsLogDevice else { continue }
-                throw refusal(
-                    "pollLogDevice but no logDevice; only a raw device can be polled: name one, or remove pollLogDevice"
-                )
-            }
+            guard let path = member.logDevice else { continue }
             guard path.hasPrefix("/"), !path.utf8.contains(0) else {
                 throw refusal(
                     "logDevice \"\(path)\"; an absolute path is needed, such as /dev/disk/by-id/nvme-NAME-part1")

@@ -157,20 +157,23 @@ extension Configuration {
                     "members: the one at place \(place) has id \(index); ids rise in the order of the list, from 0 to "
                         + "\(most - 1): trireme member file prints the right ones")
             }
-            guard Self.isHost(member.address) else {
-                throw Self.invalid(
-                    "members: member \(index) has address \"\(member.address)\"; an IPv4 address such as 10.0.0.\(index + 1) "
-                        + "or a host name is needed")
+            for (name, text) in [("address", member.address), ("formerAddress", member.formerAddress)] {
+                if let text, !Self.isHost(text) { throw Self.refusal(of: text, as: name, of: index) }
             }
-            if let former = member.formerAddress, !Self.isHost(former) {
+            if let text = member.bindAddress, IPAddress(text)?.isOfMachine != true {
                 throw Self.invalid(
-                    "members: member \(index) has formerAddress \"\(former)\"; an IPv4 address such as 10.0.0.\(index + 1) "
-                        + "or a host name is needed, or none")
+                    "members: member \(index) has bindAddress \"\(text)\"; the address that its own interface has is needed, such as 10.0.0.\(index + 1)"
+                )
+            }
+            if let text = member.bindAddress, IPAddress.isLoopback(text), !IPAddress.isLoopback(member.address) {
+                throw Self.invalid(
+                    "members: member \(index) has bindAddress \(text), which no other machine reaches: give the address of its network interface"
+                )
             }
             for (name, text) in [("adminAddress", member.adminAddress), ("benchAddress", member.benchAddress)] {
                 guard let text, HostPort(text) == nil else { continue }
                 throw Self.invalid(
-                    "members: member \(index) has \(name) \"\(text)\"; an IPv4 address and a port are needed, such as 10.0.0.\(index + 1):7500"
+                    "members: member \(index) has \(name) \"\(text)\"; an IP address and a port are needed, such as 10.0.0.\(index + 1):7500 or [fd00::\(index + 1)]:7500"
                 )
             }
             try member.validateClientAddresses()
@@ -222,20 +225,60 @@ extension Configuration {
         try Self.check("timeouts.electionMaxMilliseconds", timeouts.electionMaxMilliseconds, 1_000...600_000)
     }
 
-    /// An IPv4 address that a machine can have, or a name for one.
-    private static func isHost(_ text: String) -> Bool {
-        guard let address = IPv4.parse(text) else { return HostName.isValid(text) }
-        return address >> 28 < 0xE && address != 0
+    /// An address that a machine can have, or a name for one.
+    private static func isHost(_ text: String) -> Bool { IPAddress(text)?.isOfMachine ?? HostName.isValid(text) }
+
+    private static func refusal(of text: String, as setting: String, of id: Int) -> TriremeError {
+        let needed: String =
+            IPAddress(String(text.prefix { $0 != "%" }))?.isLinkLocalV6 == true
+            ? "a link-local address does not do: give the interface one such as fd00::\(id + 1)"
+            : "an IPv4 address such as 10.0.0.\(id + 1), an IPv6 address without brackets or a host name is needed"
+        return invalid("members: member \(id) has \(setting) \"\(text)\"; \(needed)")
+    }
+
+    /// All addresses that members send from or to are of one family.
+    private func validateFamily() throws(TriremeError) {
+        let written: [(id: Int, address: IPAddress)] =
+            members.flatMap { member in
+                [member.address, member.formerAddress, member.bindAddress].compactMap { text in
+                    text.flatMap { IPAddress($0) }.map { (member.id, $0) }
+                }
+            }
+            + shards.flatMap(\.members).compactMap { seat in
+                seat.address.flatMap { IPAddress($0) }.map { (seat.host, $0) }
+            }
+        guard let first = written.first else { return }
+        if let other = written.first(where: { $0.address.isV6 != first.address.isV6 }) {
+            let second: String = other.id == first.id ? "also" : "member \(other.id) has"
+            throw Self.invalid(
+                "members: member \(first.id) has \(first.address) and \(second) \(other.address); a cluster uses either IPv4 or IPv6: "
+                    + "give all members addresses of one family"
+            )
+        }
+        guard first.address.isV6 else {
+            guard IPAddress(group.address)?.isV6 == true else { return }
+            throw Self.invalid(
+                "group.address is \(group.address), and member \(first.id) is at \(first.address); a cluster uses either IPv4 or IPv6: take a group such as 239.77.1.1"
+            )
+        }
+        if let level, level < Versions.wideAddressLevel {
+            throw Self.invalid(
+                "level is \(level), and members with IPv6 addresses need \(Versions.wideAddressLevel): take level out")
+        }
+        if let mtu { try Self.check("with IPv6, mtu", mtu, 1_280...Self.mtuAllowed.upperBound) }
     }
 
     private func validateGroup() throws(TriremeError) {
         // Two addresses a lane: data and, 16 further, control.
-        let span = UInt32(16 + Limits.members)
-        guard let address = IPv4.parse(group.address), address >> 28 == 0xE, (address + span) >> 28 == 0xE else {
+        let span = 16 + Limits.members
+        guard let address = IPAddress(group.address), address.isMulticast, address.advanced(by: span).isMulticast else {
             throw Self.invalid(
-                "group.address is \"\(group.address)\"; an IPv4 multicast address with \(span) more after it is needed, such "
-                    + "as 239.77.1.1")
+                "group.address is \"\(group.address)\"; a multicast address with \(span) more after it is needed, such "
+                    + "as 239.77.1.1 or ff15::1:0")
         }
+        try Self.check("group.ttl", group.ttl, 1...255)
+        try Self.check("dscp", dscp, 0...63)
+        try validateFamily()
         try Self.check("group.port", Int(group.port), 1...65_535 - 2 - Limits.members)
     }
 
@@ -246,25 +289,4 @@ extension Configuration {
     }
 
     private static func invalid(_ message: String) -> TriremeError { TriremeError(.invalidConfiguration, message) }
-}
-
-/// IPv4 addresses as the configuration writes them.
-package enum IPv4 {
-    /// In host byte order; `nil` unless it is four decimal numbers of 0 to 255, without leading zeros: some take those for octal.
-    package static func parse(_ text: String) -> UInt32? {
-        let parts = text.split(separator: ".", omittingEmptySubsequences: false)
-        guard parts.count == 4 else { return nil }
-        var address: UInt32 = 0
-        for part in parts {
-            guard (1...3).contains(part.utf8.count), part.utf8.allSatisfy({ (48...57).contains($0) }),
-                let byte = UInt8(part), part.utf8.count == 1 || part.utf8.first != 48
-            else { return nil }
-            address = address << 8 | UInt32(byte)
-        }
-        return address
-    }
-
-    package static func description(_ address: UInt32) -> String {
-        "\(address >> 24).\(address >> 16 & 255).\(address >> 8 & 255).\(address & 255)"
-    }
 }

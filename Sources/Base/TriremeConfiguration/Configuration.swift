@@ -16,8 +16,11 @@ public struct Configuration: Sendable, Equatable {
         public var id: Int
         /// Founders are voters. A replica runs as a witness where its own entry says so; the cluster decides all other roles.
         public var role: MemberRole = .voter
-        /// IPv4 address that the others reach it at, or a host name: each replica looks it up once, when it starts.
+        /// The IPv4 or IPv6 address at which the others reach it, or a host name. All members of a cluster have the same family.
         public var address: String
+        /// Behind one-to-one NAT: the address that its own interface has, while the others know it by ``address``. It then sends by unicast.
+        public var bindAddress: String?
+        package var localAddress: String { bindAddress ?? address }
         /// TCP port of its RESP front end, where it has one.
         public var respPort: UInt16?
         /// The IPv4 addresses, IPv6 addresses or host names at which ``respPort`` and ``clientPort`` serve clients. Empty: at ``address``.
@@ -33,8 +36,7 @@ public struct Configuration: Sendable, Equatable {
         /// The absolute path of a block device or a partition that holds this member's log, best from /dev/disk/by-id; `nil`: the log is
         /// in the data directory. Set it before the member's first start, which needs a blank device. Snapshots stay in the directory.
         public var logDevice: String?
-        /// Whether the replica polls ``logDevice`` for completions and so saves their interrupts. It keeps a CPU busy while writes are in
-        /// flight. Where the device has no poll queues, the replica warns and uses interrupts.
+        /// It has no effect but a warning, since polled writes can hang on Linux 6.1.
         public var pollsLogDevice: Bool = false
         /// With ``Configuration/shards``: the absolute paths of a directory on each of this host's disks. Without any, all its shards are in
         /// its data directory.
@@ -52,9 +54,10 @@ public struct Configuration: Sendable, Equatable {
             adminAddress: String? = nil, benchAddress: String? = nil, site: String? = nil
         ) {
             self.id = id
-            self.address = address
+            // Addresses are compared as text, and one of IPv6 has many spellings.
+            self.address = IPAddress(address)?.description ?? address
             self.respPort = respPort
-            self.formerAddress = formerAddress
+            self.formerAddress = formerAddress.map { IPAddress($0)?.description ?? $0 }
             self.adminAddress = adminAddress
             self.benchAddress = benchAddress
             self.site = site
@@ -64,10 +67,17 @@ public struct Configuration: Sendable, Equatable {
     /// The multicast group: lane i's batches go to `address` + i at `port`, its control messages to `address` + 16 + i at
     /// `port` + 1, and unicast to member i at `port` + 2 + i.
     public struct Group: Sendable, Equatable {
-        /// The first of the cluster's IPv4 multicast addresses.
+        /// The first of the cluster's multicast addresses. Members with IPv6 addresses put ff15:: before an IPv4 one.
         public var address: String
         /// The first of the cluster's UDP ports.
         public var port: UInt16
+        /// The time to live of multicast, 1 to 255. Each router on the way takes 1, so the default keeps it in its subnet.
+        public var ttl: Int = 1
+
+        /// The first address, for members of that family.
+        package func firstAddress(v6: Bool) -> IPAddress? {
+            IPAddress(address).map { v6 && !$0.isV6 ? IPAddress(high: 0xFF15 << 48, middle: 0xFFFF, low: $0.low) : $0 }
+        }
 
         /// Chooses addresses and ports. Give each cluster on one network its own.
         public init(address: String = "239.77.1.1", port: UInt16 = 7400) {
@@ -224,6 +234,8 @@ public struct Configuration: Sendable, Equatable {
     public var interface: String
     /// The multicast addresses and the UDP ports that the members use.
     public var group: Group
+    /// The DSCP that marks the members' datagrams, 0 to 63. Switches and routers may give them a queue of their own by it.
+    public var dscp: Int = 0
     /// `nil`: the defaults, see ``defaultQuorums(members:)``.
     public var quorums: QuorumSystem?
     /// Whether an acknowledged command is on the disks of a quorum, or only in their memory.

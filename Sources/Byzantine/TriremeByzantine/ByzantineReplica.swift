@@ -58,12 +58,14 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
         let layout = (TransactionCoding.wire() as Wire<AllTypes>).typeLayout
         let types = (TransactionCoding.wire() as Wire<[TypeLayout.Node]>).encode(layout.nodes)
         let setup = try await awayFromTasks {
-            Result { () throws(TriremeError) in try MemberSetup(configuration, id: id, types: types, versions: versions)
+            configuration.awaitOwnName(of: id) { logger.warning("\($0)") }
+            return Result { () throws(TriremeError) in
+                try MemberSetup(configuration, id: id, types: types, versions: versions)
             }
         }.get()
         try ReplicaHost.checkFileSystem(
             configuration, dataDirectory: dataDirectory, logDevice: nil, logger: logger, offersMemory: false)
-        for member in setup.configuration.members where IPv4.parse(member.address) == nil {
+        for member in setup.configuration.members where IPAddress(member.address) == nil {
             logger.warning(
                 "members: \"\(member.address)\" cannot be looked up, so member \(member.id) is not heard until the next start"
             )

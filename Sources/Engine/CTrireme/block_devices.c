@@ -38,20 +38,3 @@ int trm_block_device_open(const char *path, bool writes, trm_block_device *out) 
     out->sector_bytes = (uint32_t)sector;
     return 0;
 }
-
-bool trm_block_device_has_poll_queues(int descriptor) {
-    struct stat status;
-    if (TRM_CALL(direct_stat, fstat(descriptor, &status)) < 0) return false;
-    // A partition has no queue of its own. Its directory is in that of its disk.
-    for (int is_partition = 0; is_partition < 2; is_partition++) {
-        char path[96], value = '0';
-        trm_say(path, sizeof path, "/sys/dev/block/%u:%u/%squeue/io_poll", major(status.st_rdev), minor(status.st_rdev),
-                is_partition ? "../" : "");
-        int file = open(path, O_RDONLY | O_CLOEXEC);  // not a site: a failure is the answer
-        if (file < 0) continue;
-        ssize_t count = read(file, &value, 1);  // not a site: see above
-        close(file);
-        return count == 1 && value == '1';
-    }
-    return false;
-}

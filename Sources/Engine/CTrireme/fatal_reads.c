@@ -2,13 +2,11 @@
 #define _GNU_SOURCE
 #include "fatal_reads.h"
 
-#include <dlfcn.h>
 #include <errno.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdlib.h>
-#include <string.h>
 #include <time.h>
 
 typedef struct {
@@ -18,7 +16,8 @@ typedef struct {
 } thread_note;
 
 static struct sigaction former[NSIG];
-static bool is_routine[NSIG];
+// The handler before ours never lets the process go on, so the read has to be named first.
+static bool only_reports[NSIG];
 // Not a thread-local variable: in a shared library its first use allocates, which a handler must not do.
 static pthread_key_t key;
 static bool has_key;
@@ -60,24 +59,33 @@ static void name_read(void) {
     __atomic_fetch_sub(&crashed, 1, __ATOMIC_SEQ_CST);
 }
 
+static bool is_default(int number) {
+    struct sigaction present;
+    return sigaction(number, NULL, &present) == 0 && present.sa_handler == SIG_DFL;
+}
+
 static void handle(int number, siginfo_t *info, void *context) {
-    const struct sigaction *next = &former[number];
+    const struct sigaction next = former[number];
     int error = errno;
-    if (next->sa_handler == SIG_DFL || next->sa_handler == SIG_IGN) {
+    if (next.sa_handler == SIG_DFL || next.sa_handler == SIG_IGN) {
         name_read();
-        sigaction(number, next, NULL);
+        sigaction(number, &next, NULL);
         // A fault comes again by itself, with its address. A breakpoint and a signal that was sent do not.
         if (info->si_code <= 0 || number == SIGTRAP) raise(number);
         return;
     }
-    if (!is_routine[number]) name_read();
+    if (only_reports[number]) name_read();
     errno = error;
-    if ((unsigned)next->sa_flags & SA_RESETHAND) signal(number, SIG_DFL);
-    if (next->sa_flags & SA_SIGINFO) {
-        next->sa_sigaction(number, info, context);
+    if ((unsigned)next.sa_flags & SA_RESETHAND) former[number].sa_handler = SIG_DFL;
+    if (next.sa_flags & SA_SIGINFO) {
+        next.sa_sigaction(number, info, context);
     } else {
-        next->sa_handler(number);
+        next.sa_handler(number);
     }
+    // A handler that gives up restores the default. One that calls abort or exit is noticed there.
+    error = errno;
+    if (is_default(number)) name_read();
+    errno = error;
 }
 
 static void end_thread(void *note) {
@@ -86,24 +94,19 @@ static void end_thread(void *note) {
     free(note);
 }
 
-// Java, .NET and Go turn faults into exceptions, and go on.
-static bool is_of_runtime(const struct sigaction *action) {
-    void *code;
-    memcpy(&code, &action->sa_handler, sizeof code);
-    Dl_info place;
-    if (!dladdr(code, &place) || !place.dli_fname) return false;
-    return strstr(place.dli_fname, "libjvm") || strstr(place.dli_fname, "libcoreclr") || dlsym(RTLD_DEFAULT, "crosscall2");
-}
-
 static void install(void) {
     if (pthread_key_create(&key, end_thread) != 0) return;
     has_key = true;
     atexit(name_read);
     const int crashes[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT};
+    struct sigaction on_abort = {.sa_handler = SIG_DFL};
+    sigaction(SIGABRT, NULL, &on_abort);
     for (size_t i = 0; i < sizeof crashes / sizeof *crashes; i++) {
         struct sigaction *next = &former[crashes[i]];
         if (sigaction(crashes[i], NULL, next) != 0) continue;
-        is_routine[crashes[i]] = crashes[i] != SIGABRT && is_of_runtime(next);
+        // Nobody survives abort(), so a handler that takes it too is a crash reporter. With SA_NODEFER it may never return.
+        only_reports[crashes[i]] =
+            crashes[i] == SIGABRT || (next->sa_handler == on_abort.sa_handler && (next->sa_flags & SA_NODEFER));
         struct sigaction own = {.sa_sigaction = handle, .sa_mask = next->sa_mask};
         own.sa_flags = SA_SIGINFO | SA_ONSTACK | (next->sa_flags & (SA_NODEFER | SA_RESTART));
         sigaction(crashes[i], &own, NULL);

@@ -3,16 +3,15 @@
 #include "packages_private.h"
 
 #include <errno.h>
-#include <linux/mempolicy.h>
 #include <malloc.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "faults_private.h"
 #include "host.h"
+#include "nodes.h"
 
 #define HUGE_BYTES ((size_t)2 << 20)
 
@@ -33,15 +32,6 @@ static void *map_aligned(size_t bytes, int flags) {
     if (before) munmap(wide, before);
     if (after) munmap(base + bytes, after);
     return base;
-}
-
-static bool bind_to_node(void *base, size_t bytes, int node) {
-    if (node < 0 || node >= 1024) return false;
-    unsigned long nodes[1024 / (8 * sizeof(unsigned long))] = {0};
-    const size_t word_bits = 8 * sizeof(unsigned long);
-    nodes[(size_t)node / word_bits] = 1ul << ((size_t)node % word_bits);
-    // Preferred, not bound: memory of another node is slow, none at all is the end of the process.
-    return syscall(SYS_mbind, base, bytes, (long)MPOL_PREFERRED, nodes, 1024ul, 0ul) == 0;
 }
 
 static int populate(char *base, size_t bytes) {
@@ -70,7 +60,7 @@ int trm_region_map(size_t bytes, const trm_region_options *options, trm_region *
         madvise(base, bytes, MADV_HUGEPAGE);  // advice, not a site
     }
     // Before the first touch, which takes the pages.
-    bool bound = bind_to_node(base, bytes, options->node);
+    bool bound = trm_node_prefer(base, bytes, options->node);
     int error = populate(base, bytes);
     if (error < 0) {
         munmap(base, bytes);
@@ -91,7 +81,7 @@ int trm_region_reserve(size_t bytes, int node, trm_region *out) {
     void *base = map_aligned(bytes, MAP_ANONYMOUS | MAP_PRIVATE);
     if (base == MAP_FAILED) return -errno;
     madvise(base, bytes, MADV_NOHUGEPAGE);  // advice, not a site
-    *out = (trm_region){.base = base, .bytes = bytes, .node = bind_to_node(base, bytes, node) ? node : -1};
+    *out = (trm_region){.base = base, .bytes = bytes, .node = trm_node_prefer(base, bytes, node) ? node : -1};
     return 0;
 }
 

@@ -1,4 +1,4 @@
-// Dotted addresses and the machine's interfaces.
+// Addresses as text, and the machine's interfaces.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
@@ -17,22 +17,21 @@
 #include "faults_private.h"
 #include "net.h"
 
-bool trm_ipv4_parse(const char *text, uint32_t *address) {
-    struct in_addr parsed;
-    if (inet_pton(AF_INET, text, &parsed) != 1) return false;
-    *address = ntohl(parsed.s_addr);
+static void *bytes_of(trm_place *place) {
+    return place->any.sa_family == AF_INET6 ? (void *)&place->v6.sin6_addr : (void *)&place->v4.sin_addr;
+}
+
+bool trm_address_parse(const char *text, trm_address *address) {
+    trm_place place = {.v6 = {.sin6_family = strchr(text, ':') ? AF_INET6 : AF_INET}};
+    if (inet_pton(place.any.sa_family, text, bytes_of(&place)) != 1) return false;
+    *address = trm_place_read(&place);
     return true;
 }
 
-void trm_ipv4_format(uint32_t address, char *text) {
-    struct in_addr form = {.s_addr = htonl(address)};
-    inet_ntop(AF_INET, &form, text, TRM_IPV4_TEXT_BYTES);
-}
-
-static uint32_t address_of(const struct sockaddr *from) {
-    struct sockaddr_in address;
-    memcpy(&address, from, sizeof address);
-    return ntohl(address.sin_addr.s_addr);
+void trm_address_format(trm_address address, char *text) {
+    trm_place place;
+    trm_place_write(&place, address, 0, trm_address_is_v6(address));
+    inet_ntop(place.any.sa_family, bytes_of(&place), text, TRM_ADDRESS_TEXT_BYTES);
 }
 
 static void name_of(struct ifreq *request, const char *name) {
@@ -77,24 +76,35 @@ static uint32_t word_of(const struct rtattr *found) {
     return word;
 }
 
-int trm_route_find(uint32_t source, uint32_t destination, trm_interface *out) {
+static void append_address(struct nlmsghdr *header, unsigned short type, trm_address address, bool ipv6) {
+    trm_place place;
+    trm_place_write(&place, address, 0, ipv6);
+    const size_t bytes = ipv6 ? 16 : 4;
+    struct rtattr *next = (void *)((char *)header + header->nlmsg_len);
+    *next = (struct rtattr){(unsigned short)RTA_LENGTH(bytes), type};
+    memcpy(RTA_DATA(next), bytes_of(&place), bytes);
+    header->nlmsg_len += next->rta_len;
+}
+
+int trm_route_find(trm_address source, trm_address destination, trm_interface *out) {
     memset(out, 0, sizeof *out);
+    const bool ipv6 = trm_address_is_v6(destination);
+    const unsigned char bits = ipv6 ? 128 : 32;
     union {
         struct {
             struct nlmsghdr header;
             struct rtmsg route;
-            struct { struct rtattr name; uint32_t address; } ends[2];
         } as;
         char room[2048];
     } message = {.as = {
         .header = {.nlmsg_len = sizeof message.as, .nlmsg_type = RTM_GETROUTE, .nlmsg_flags = NLM_F_REQUEST},
-        .route = {.rtm_family = AF_INET, .rtm_dst_len = 32, .rtm_src_len = 32},
-        .ends = {{.name = {RTA_LENGTH(4), RTA_DST}, .address = htonl(destination)},
-                 {.name = {RTA_LENGTH(4), RTA_SRC}, .address = htonl(source)}}}};
+        .route = {.rtm_family = ipv6 ? AF_INET6 : AF_INET, .rtm_dst_len = bits, .rtm_src_len = bits}}};
+    append_address((void *)message.room, RTA_DST, destination, ipv6);
+    append_address((void *)message.room, RTA_SRC, source, ipv6);
     int descriptor = TRM_CALL(route_socket, socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE));
     if (descriptor < 0) return -errno;
     // The kernel has answered when `send` returns.
-    ssize_t bytes = TRM_CALL(route_question, send(descriptor, &message.as, sizeof message.as, 0));
+    ssize_t bytes = TRM_CALL(route_question, send(descriptor, message.room, message.as.header.nlmsg_len, 0));
     if (bytes >= 0) bytes = TRM_CALL(route_answer, recv(descriptor, message.room, sizeof message.room, 0));
     int error = bytes < 0 ? -errno : 0;
     close(descriptor);
@@ -104,6 +114,7 @@ int trm_route_find(uint32_t source, uint32_t destination, trm_interface *out) {
     size_t length = RTM_PAYLOAD(&message.as.header);
     out->index = word_of(attribute(all, length, RTA_OIF));
     out->loopback = message.as.route.rtm_type == RTN_LOCAL;
+    out->routed = attribute(all, length, RTA_GATEWAY) || attribute(all, length, RTA_VIA);
     if (!if_indextoname(out->index, out->name)) return -errno;
     error = ask_driver(out);
     const struct rtattr *metrics = attribute(all, length, RTA_METRICS);
@@ -121,25 +132,27 @@ int trm_interface_find(const char *name_or_address, trm_interface *out, char *me
         trm_say(message, message_capacity, "Cannot list the network interfaces: %s.", strerror(-error));
         return error;
     }
-    uint32_t wanted = 0;
-    bool by_address = trm_ipv4_parse(name_or_address, &wanted);
+    trm_address wanted = {0};
+    bool by_address = trm_address_parse(name_or_address, &wanted);
     char known[256] = "";
     int error = -ENODEV;
+    // The list has all IPv4 addresses before the first IPv6 one.
     for (struct ifaddrs *i = all; i && error != 0; i = i->ifa_next) {
-        if (!i->ifa_addr || i->ifa_addr->sa_family != AF_INET) continue;
-        uint32_t address = address_of(i->ifa_addr);
-        if (by_address ? address == wanted : strcmp(i->ifa_name, name_or_address) == 0) {
+        if (!i->ifa_addr || (i->ifa_addr->sa_family != AF_INET && i->ifa_addr->sa_family != AF_INET6)) continue;
+        const trm_address address = trm_place_read(i->ifa_addr);
+        const bool is_link_local = address.high >> 54 == 0x3fa;
+        if (is_link_local) continue;
+        if (by_address ? memcmp(&address, &wanted, sizeof address) == 0 : strcmp(i->ifa_name, name_or_address) == 0) {
             trm_say(out->name, sizeof out->name, "%s", i->ifa_name);
             out->index = if_nametoindex(i->ifa_name);
             out->address = address;
-            out->netmask = i->ifa_netmask ? address_of(i->ifa_netmask) : 0;
             out->up = (i->ifa_flags & IFF_UP) != 0;
             out->loopback = (i->ifa_flags & IFF_LOOPBACK) != 0;
             out->multicast = (i->ifa_flags & IFF_MULTICAST) != 0;
             error = 0;
         } else {
-            char text[TRM_IPV4_TEXT_BYTES];
-            trm_ipv4_format(address, text);
+            char text[TRM_ADDRESS_TEXT_BYTES];
+            trm_address_format(address, text);
             size_t used = strlen(known);
             trm_say(known + used, sizeof known - used, "%s%s (%s)", used ? ", " : "", i->ifa_name, text);
         }
@@ -147,8 +160,9 @@ int trm_interface_find(const char *name_or_address, trm_interface *out, char *me
     freeifaddrs(all);
     if (error != 0) {
         trm_say(message, message_capacity,
-                "There is no interface with an IPv4 address named or numbered \"%s\"; there are: %s.",
-                name_or_address, known[0] ? known : "none");
+                "There is no interface with an IP address named or numbered \"%s\"; there are: %s.%s",
+                name_or_address, known[0] ? known : "none",
+                by_address ? " Behind NAT, write one of these as the member's bindAddress." : "");
         return error;
     }
     error = ask_driver(out);

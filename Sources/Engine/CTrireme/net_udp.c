@@ -21,6 +21,9 @@
 #ifndef UDP_GRO
 #define UDP_GRO 104
 #endif
+#ifndef IPV6_MULTICAST_ALL
+#define IPV6_MULTICAST_ALL 29
+#endif
 #ifndef SO_MEMINFO
 #define SO_MEMINFO 55
 #endif
@@ -35,10 +38,37 @@ static int set(int descriptor, int level, int option, int value) {
     return TRM_CALL(socket_option, setsockopt(descriptor, level, option, &value, sizeof value)) < 0 ? -errno : 0;
 }
 
-static struct sockaddr_in ipv4(uint32_t address, uint16_t port) {
-    return (struct sockaddr_in){.sin_family = AF_INET,
-                                .sin_port = htons(port),
-                                .sin_addr = {.s_addr = htonl(address)}};
+/// ADDRESS:PORT, with an IPv6 address in brackets.
+typedef struct place_text {
+    char text[TRM_ADDRESS_TEXT_BYTES + 8];
+} place_text;
+
+static place_text describe(trm_address address, uint16_t port) {
+    char host[TRM_ADDRESS_TEXT_BYTES];
+    trm_address_format(address, host);
+    place_text all;
+    trm_say(all.text, sizeof all.text, trm_address_is_v6(address) ? "[%s]:%u" : "%s:%u", host, port);
+    return all;
+}
+
+/// What names a group or an interface to setsockopt.
+typedef struct membership {
+    union {
+        struct ip_mreqn v4;
+        struct ipv6_mreq v6;
+    } request;
+    int level;
+    socklen_t bytes;
+} membership;
+
+static membership membership_of(trm_address group, trm_address interface_address, uint32_t interface_index) {
+    if (!trm_address_is_v6(group)) {
+        const uint32_t own = trm_address_is_v6(interface_address) ? 0 : interface_address.low;
+        return (membership){{.v4 = {{htonl(group.low)}, {htonl(own)}, (int)interface_index}}, IPPROTO_IP, sizeof(struct ip_mreqn)};
+    }
+    trm_place place;
+    trm_place_write(&place, group, 0, true);
+    return (membership){{.v6 = {place.v6.sin6_addr, interface_index}}, IPPROTO_IPV6, sizeof(struct ipv6_mreq)};
 }
 
 static int apply(int descriptor, int level, int option, int value, const char *what, const char *mend,
@@ -55,34 +85,31 @@ static int bind_to(int descriptor, const trm_udp_options *o, refusal r) {
         int error = apply(descriptor, SOL_SOCKET, SO_REUSEADDR, 1, "SO_REUSEADDR", "see socket(7)", r);
         if (error < 0) return error;
     }
-    struct sockaddr_in own = ipv4(o->bind_address, o->bind_port);
-    if (TRM_CALL(socket_bind, bind(descriptor, (struct sockaddr *)&own, sizeof own)) == 0) return 0;
+    trm_place own;
+    const socklen_t bytes = trm_place_write(&own, o->bind_address, o->bind_port, o->ipv6);
+    if (TRM_CALL(socket_bind, bind(descriptor, &own.any, bytes)) == 0) return 0;
     int error = -errno;
-    char text[TRM_IPV4_TEXT_BYTES];
-    trm_ipv4_format(o->bind_address, text);
     const char *mend = error == -EADDRINUSE      ? "choose another port, or end what uses it (ss -ulpn)"
-                       : error == -EADDRNOTAVAIL ? "no interface of this machine has that address (ip address)"
+                       : error == -EADDRNOTAVAIL ? "this machine lacks that address, or ip address shows it as tentative or dadfailed"
                        : error == -EACCES        ? "ports below 1024 need privileges"
                                                  : "see bind(2)";
-    trm_say(r.message, r.capacity, "Cannot bind UDP to %s:%u: %s; %s.", text, o->bind_port,
+    trm_say(r.message, r.capacity, "Cannot bind UDP to %s: %s; %s.", describe(o->bind_address, o->bind_port).text,
             strerror(-error), mend);
     return error;
 }
 
 static int join(int descriptor, const trm_udp_options *o, refusal r) {
     for (uint32_t i = 0; i < o->group_count; i++) {
-        struct ip_mreqn membership = {.imr_multiaddr = {.s_addr = htonl(o->groups[i])},
-                                      .imr_address = {.s_addr = htonl(o->interface_address)},
-                                      .imr_ifindex = (int)o->interface_index};
-        if (TRM_CALL(socket_join, setsockopt(descriptor, IPPROTO_IP, IP_ADD_MEMBERSHIP, &membership,
-                                             sizeof membership)) == 0)
+        const membership wanted = membership_of(o->groups[i], o->interface_address, o->interface_index);
+        const int option = o->ipv6 ? IPV6_JOIN_GROUP : IP_ADD_MEMBERSHIP;
+        if (TRM_CALL(socket_join, setsockopt(descriptor, wanted.level, option, &wanted.request, wanted.bytes)) == 0)
             continue;
         int error = -errno;
-        char text[TRM_IPV4_TEXT_BYTES];
-        trm_ipv4_format(o->groups[i], text);
+        char text[TRM_ADDRESS_TEXT_BYTES];
+        trm_address_format(o->groups[i], text);
         const char *mend =
             error == -ENOBUFS  ? "raise net.ipv4.igmp_max_memberships, which is smaller than the number of groups"
-            : error == -EINVAL ? "groups lie between 224.0.0.0 and 239.255.255.255"
+            : error == -EINVAL ? "groups lie between 224.0.0.0 and 239.255.255.255, or in ff00::/8"
                                : "check that the interface exists and is up (ip link)";
         trm_say(r.message, r.capacity, "Cannot join the multicast group %s on interface %u: %s; %s.", text,
                 o->interface_index, strerror(-error), mend);
@@ -93,11 +120,11 @@ static int join(int descriptor, const trm_udp_options *o, refusal r) {
 
 /// Chooses the interface of what this socket multicasts.
 static int send_through(int descriptor, const trm_udp_options *o, refusal r) {
-    if (o->interface_index == 0 && o->interface_address == 0) return 0;
-    struct ip_mreqn interface = {.imr_address = {.s_addr = htonl(o->interface_address)},
-                                 .imr_ifindex = (int)o->interface_index};
+    if (o->interface_index == 0 && o->interface_address.low == 0) return 0;
+    const membership v4 = membership_of((trm_address){0}, o->interface_address, o->interface_index);
     if (TRM_CALL(socket_interface,
-                 setsockopt(descriptor, IPPROTO_IP, IP_MULTICAST_IF, &interface, sizeof interface)) == 0)
+                 o->ipv6 ? setsockopt(descriptor, IPPROTO_IPV6, IPV6_MULTICAST_IF, &o->interface_index, sizeof(int))
+                         : setsockopt(descriptor, IPPROTO_IP, IP_MULTICAST_IF, &v4.request, v4.bytes)) == 0)
         return 0;
     int error = -errno;
     trm_say(r.message, r.capacity,
@@ -108,13 +135,14 @@ static int send_through(int descriptor, const trm_udp_options *o, refusal r) {
 
 static int set_up_multicast(int descriptor, const trm_udp_options *o, refusal r) {
     // Otherwise a socket gets what any process of the machine has joined.
-    int error = apply(descriptor, IPPROTO_IP, IP_MULTICAST_ALL, 0, "IP_MULTICAST_ALL",
-                      "Linux 2.6.31 has it", r);
+    const int level = o->ipv6 ? IPPROTO_IPV6 : IPPROTO_IP;
+    int error = apply(descriptor, level, o->ipv6 ? IPV6_MULTICAST_ALL : IP_MULTICAST_ALL, 0, "IP_MULTICAST_ALL",
+                      "Linux 4.20 has it", r);
     if (error < 0) return error;
-    error = apply(descriptor, IPPROTO_IP, IP_MULTICAST_TTL, o->ttl ? o->ttl : 1, "IP_MULTICAST_TTL",
-                  "1 to 255 are possible", r);
+    error = apply(descriptor, level, o->ipv6 ? IPV6_MULTICAST_HOPS : IP_MULTICAST_TTL, o->ttl ? o->ttl : 1,
+                  "IP_MULTICAST_TTL", "1 to 255 are possible", r);
     if (error < 0) return error;
-    error = apply(descriptor, IPPROTO_IP, IP_MULTICAST_LOOP, o->loop, "IP_MULTICAST_LOOP",
+    error = apply(descriptor, level, o->ipv6 ? IPV6_MULTICAST_LOOP : IP_MULTICAST_LOOP, o->loop, "IP_MULTICAST_LOOP",
                   "0 and 1 are possible", r);
     if (error < 0) return error;
     return send_through(descriptor, o, r);
@@ -122,8 +150,14 @@ static int set_up_multicast(int descriptor, const trm_udp_options *o, refusal r)
 
 static int set_up_datagrams(int descriptor, const trm_udp_options *o, refusal r) {
     int error = 0;
-    if (o->dont_fragment)
-        error = apply(descriptor, IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_DO, "IP_MTU_DISCOVER", "see ip(7)", r);
+    // Otherwise it would take the port from an IPv4 cluster on the same host.
+    if (o->ipv6) error = apply(descriptor, IPPROTO_IPV6, IPV6_V6ONLY, 1, "IPV6_V6ONLY", "see ipv6(7)", r);
+    const int level = o->ipv6 ? IPPROTO_IPV6 : IPPROTO_IP;
+    if (error == 0 && o->dont_fragment)
+        error = apply(descriptor, level, o->ipv6 ? IPV6_MTU_DISCOVER : IP_MTU_DISCOVER, IP_PMTUDISC_DO, "IP_MTU_DISCOVER",
+                      "see ip(7)", r);
+    if (error == 0 && o->dscp && (error = trm_udp_classify(descriptor, o->ipv6, o->dscp)) < 0)
+        trm_say(r.message, r.capacity, "The kernel refused the DSCP %u: %s; leave dscp out.", o->dscp, strerror(-error));
     if (error == 0 && o->segment_bytes)
         error = apply(descriptor, IPPROTO_UDP, UDP_SEGMENT, o->segment_bytes, "UDP_SEGMENT",
                       "Linux 4.18 or newer is needed", r);
@@ -151,20 +185,18 @@ static void size_buffers(int descriptor, const trm_udp_options *o) {
 }
 
 static int connect_to(int descriptor, const trm_udp_options *o, refusal r) {
-    struct sockaddr_in destination = ipv4(o->connect_address, o->connect_port);
-    if (TRM_CALL(socket_connect, connect(descriptor, (struct sockaddr *)&destination, sizeof destination)) == 0)
-        return 0;
+    trm_place destination;
+    const socklen_t bytes = trm_place_write(&destination, o->connect_address, o->connect_port, o->ipv6);
+    if (TRM_CALL(socket_connect, connect(descriptor, &destination.any, bytes)) == 0) return 0;
     int error = -errno;
-    char text[TRM_IPV4_TEXT_BYTES];
-    trm_ipv4_format(o->connect_address, text);
-    trm_say(r.message, r.capacity, "Cannot send UDP to %s:%u: %s; check the routes (ip route get %s).", text,
-            o->connect_port, strerror(-error), text);
+    trm_say(r.message, r.capacity, "Cannot send UDP to %s: %s; check the routes (ip route get).",
+            describe(o->connect_address, o->connect_port).text, strerror(-error));
     return error;
 }
 
 int trm_udp_open(const trm_udp_options *options, char *message, size_t message_capacity) {
     refusal r = {message, message_capacity};
-    int descriptor = TRM_CALL(socket, socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+    int descriptor = TRM_CALL(socket, socket(options->ipv6 ? AF_INET6 : AF_INET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
     if (descriptor < 0) {
         int error = -errno;
         trm_say(message, message_capacity, "Cannot make a UDP socket: %s.", strerror(-error));
@@ -175,7 +207,8 @@ int trm_udp_open(const trm_udp_options *options, char *message, size_t message_c
     size_buffers(descriptor, options);
     int error = set_up_multicast(descriptor, options, r);
     if (error == 0) error = set_up_datagrams(descriptor, options, r);
-    if (error == 0 && (options->bind_port || options->bind_address || !options->connect_port))
+    if (error == 0 && (options->bind_port || options->bind_address.low || trm_address_is_v6(options->bind_address) ||
+                       !options->connect_port))
         error = bind_to(descriptor, options, r);
     if (error == 0) error = join(descriptor, options, r);
     if (error == 0 && options->connect_port) error = connect_to(descriptor, options, r);
@@ -200,21 +233,22 @@ int trm_udp_granted(int descriptor, trm_udp_buffers *out) {
         return -errno;
     if (TRM_CALL(socket_send_granted, getsockopt(descriptor, SOL_SOCKET, SO_SNDBUF, &send, &length)) < 0)
         return -errno;
-    struct sockaddr_in own = {0};
+    trm_place own = {0};
     length = sizeof own;
-    if (TRM_CALL(socket_name, getsockname(descriptor, (struct sockaddr *)&own, &length)) < 0) return -errno;
+    if (TRM_CALL(socket_name, getsockname(descriptor, &own.any, &length)) < 0) return -errno;
     *out = (trm_udp_buffers){.receive_bytes = (uint32_t)receive / 2,
                              .send_bytes = (uint32_t)send / 2,
                              .receive_limit_bytes = setting("/proc/sys/net/core/rmem_max"),
                              .send_limit_bytes = setting("/proc/sys/net/core/wmem_max"),
-                             .port = ntohs(own.sin_port)};
+                             .port = ntohs(own.v4.sin_port)};
     return 0;
 }
 
-void trm_udp_leave(int descriptor, uint32_t group, uint32_t interface_index) {
-    struct ip_mreqn membership = {.imr_multiaddr = {.s_addr = htonl(group)}, .imr_ifindex = (int)interface_index};
+void trm_udp_leave(int descriptor, trm_address group, uint32_t interface_index) {
+    const membership held = membership_of(group, (trm_address){0}, interface_index);
+    const int option = trm_address_is_v6(group) ? IPV6_LEAVE_GROUP : IP_DROP_MEMBERSHIP;
     // Refused where the interface took the membership with it: then there is nothing to leave.
-    (void)TRM_CALL(socket_leave, setsockopt(descriptor, IPPROTO_IP, IP_DROP_MEMBERSHIP, &membership, sizeof membership));
+    (void)TRM_CALL(socket_leave, setsockopt(descriptor, held.level, option, &held.request, held.bytes));
 }
 
 int trm_udp_rejoin(int descriptor, const trm_udp_options *options, uint32_t former_index, char *message,
@@ -223,6 +257,11 @@ int trm_udp_rejoin(int descriptor, const trm_udp_options *options, uint32_t form
     for (uint32_t i = 0; i < options->group_count; i++) trm_udp_leave(descriptor, options->groups[i], former_index);
     int error = join(descriptor, options, r);
     return error < 0 ? error : send_through(descriptor, options, r);
+}
+
+int trm_udp_classify(int descriptor, bool ipv6, uint8_t dscp) {
+    // The two lowest bits of that byte belong to ECN.
+    return set(descriptor, ipv6 ? IPPROTO_IPV6 : IPPROTO_IP, ipv6 ? IPV6_TCLASS : IP_TOS, dscp << 2);
 }
 
 int trm_udp_cut(int descriptor, uint16_t segment_bytes) {

@@ -32,6 +32,10 @@ int trm_ring_create(trm_ring **out, const trm_ring_options *options, char *messa
         return -ENOMEM;
     }
     int error = io == TRM_IO_THREADS ? -ENOSYS : trm_uring_create(ring, options, message, message_capacity);
+    if (error == 0 && io == TRM_IO_AUTOMATIC && (error = trm_uring_try(message, message_capacity)) < 0) {
+        trm_uring_destroy(ring);
+        memset(ring, 0, sizeof *ring);
+    }
     if (error < 0 && io != TRM_IO_URING) {
         int refused = trm_threads_create(ring, options);
         if (refused == 0) {

@@ -143,7 +143,7 @@ static void receive(trm_threads *threads, trm_slot *slot) {
     const uint16_t given = buffers ? (uint16_t)(io_uring_smp_load_acquire(&buffers->ring->tail) - buffers->taken) : 0;
     if (given == 0) return end_receive(threads, slot, -ENOBUFS);
     const size_t prefix = trm_receive_prefix_bytes(slot->shape);
-    const size_t name_bytes = slot->shape & TRM_RECEIVE_SOURCE ? sizeof(struct sockaddr_in) : 0;
+    const size_t name_bytes = trm_receive_name_bytes(slot->shape);
     const unsigned room = trm_threads_room(threads);
     unsigned most = given < TRM_DATAGRAMS ? given : TRM_DATAGRAMS;
     if (most > room) most = room;

@@ -77,11 +77,6 @@ int trm_ring_submit_and_wait(trm_ring *ring, unsigned wait_for, int64_t timeout_
     return taken == -ETIME || taken == -EINTR ? 0 : taken;
 }
 
-int trm_ring_poll_device(trm_ring *ring) {
-    if (ring->threads) return trm_threads_enter(ring->threads, 0, 0);
-    return trm_ring_enter(ring, 0, IORING_ENTER_GETEVENTS, NULL, 0);
-}
-
 unsigned trm_ring_ready(const trm_ring *ring) {
     if (ring->threads) return trm_threads_ready(ring->threads);
     const struct io_uring_cq *cq = &ring->uring.cq;

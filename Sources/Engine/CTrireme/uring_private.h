@@ -16,6 +16,9 @@
 // IORING_REGISTER_NAPI and IORING_UNREGISTER_NAPI, since Linux 6.9.
 #define TRM_REGISTER_NAPI 27
 #define TRM_UNREGISTER_NAPI 28
+// IORING_FEAT_NO_IOWAIT and IORING_ENTER_NO_IOWAIT, since Linux 6.15.
+#define TRM_FEAT_NO_IOWAIT (1u << 17)
+#define TRM_ENTER_NO_IOWAIT (1u << 7)
 
 struct trm_buffers {
     struct io_uring_buf_ring *ring;
@@ -32,7 +35,7 @@ struct trm_ring {
     struct io_uring uring;
     uint32_t features;               // TRM_RING_ flags
     int enter_descriptor;            // the ring's descriptor, or its registered index
-    unsigned enter_flags;            // IORING_ENTER_REGISTERED_RING, or 0
+    unsigned enter_flags;            // what each call of io_uring_enter adds
     bool has_files;
     uint64_t sockets[4];             // a bit for each registered file that is one, of the first 256
     uintptr_t region_base;
@@ -42,6 +45,8 @@ struct trm_ring {
 };
 
 int trm_uring_create(trm_ring *ring, const trm_ring_options *options, char *message, size_t message_capacity);
+/// Uses each part of io_uring that a replica needs once, on a ring of its own. Returns 0, or -errno and one sentence.
+int trm_uring_try(char *message, size_t message_capacity);
 void trm_uring_destroy(trm_ring *ring);
 void trm_uring_release_sockets(trm_ring *ring);
 

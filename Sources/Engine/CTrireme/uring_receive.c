@@ -24,16 +24,10 @@ _Static_assert(HEADER_BYTES == 16 && NAME_BYTES == 16 && SEGMENTS_BYTES == 24 &&
                "trm_receive_prefix_bytes relies on these");
 
 // Only the lengths count; static, so there is no lifetime to think of.
-static const struct msghdr shapes[8] = {
-    {.msg_namelen = 0},
-    {.msg_namelen = NAME_BYTES},
-    {.msg_controllen = SEGMENTS_BYTES},
-    {.msg_namelen = NAME_BYTES, .msg_controllen = SEGMENTS_BYTES},
-    {.msg_controllen = TIME_BYTES},
-    {.msg_namelen = NAME_BYTES, .msg_controllen = TIME_BYTES},
-    {.msg_controllen = SEGMENTS_BYTES + TIME_BYTES},
-    {.msg_namelen = NAME_BYTES, .msg_controllen = SEGMENTS_BYTES + TIME_BYTES},
-};
+#define SHAPE(s) {.msg_namelen = (s) & 1 ? ((s) & 8 ? 2 : 1) * NAME_BYTES : 0, \
+                  .msg_controllen = ((s) & 2 ? SEGMENTS_BYTES : 0) + ((s) & 4 ? TIME_BYTES : 0)}
+#define SHAPES(s) SHAPE(s), SHAPE((s) + 1), SHAPE((s) + 2), SHAPE((s) + 3)
+static const struct msghdr shapes[16] = {SHAPES(0), SHAPES(4), SHAPES(8), SHAPES(12)};
 
 int trm_ring_receive_multishot(trm_ring *ring, unsigned file, uint16_t buffer_group, uint32_t shape,
                                uint64_t token) {
@@ -92,17 +86,18 @@ int trm_receive_parse(void *buffer, uint32_t bytes, uint32_t shape, trm_received
     if ((shape & TRM_RECEIVE_SOURCE) && header.namelen >= NAME_BYTES) {
         struct sockaddr_in source;
         memcpy(&source, name, sizeof source);
-        out->source_address = ntohl(source.sin_addr.s_addr);
+        // An IPv6 address does not fit the room of an IPv4 one.
+        if (header.namelen <= trm_receive_name_bytes(shape)) out->source_address = trm_place_read(name);
         out->source_port = ntohs(source.sin_port);
     }
-    const unsigned char *control = name + ((shape & TRM_RECEIVE_SOURCE) ? NAME_BYTES : 0);
+    const unsigned char *control = name + trm_receive_name_bytes(shape);
     const size_t room = (size_t)((unsigned char *)out->payload - control);
     take_controls(control, header.controllen < room ? header.controllen : room, out);
     return 0;
 }
 
 int trm_receive_now(int descriptor, struct iovec *pieces, unsigned count, bool peeks, trm_received *out) {
-    struct sockaddr_in source = {0};
+    trm_place source = {.v6 = {0}};
     _Alignas(struct cmsghdr) unsigned char control[SEGMENTS_BYTES + TIME_BYTES] = {0};
     struct msghdr header = {.msg_name = &source,
                             .msg_namelen = sizeof source,
@@ -116,8 +111,8 @@ int trm_receive_now(int descriptor, struct iovec *pieces, unsigned count, bool p
     *out = (trm_received){
         .payload = pieces[0].iov_base,
         .payload_bytes = (uint32_t)bytes,
-        .source_address = ntohl(source.sin_addr.s_addr),
-        .source_port = ntohs(source.sin_port),
+        .source_address = trm_place_read(&source),
+        .source_port = ntohs(source.v4.sin_port),
         .truncated = (header.msg_flags & MSG_TRUNC) != 0,
     };
     take_controls(control, header.msg_controllen, out);

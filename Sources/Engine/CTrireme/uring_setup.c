@@ -37,7 +37,7 @@ static int set_up(trm_ring *ring, const trm_ring_options *options) {
             continue;
         struct io_uring_params parameters = {
             .flags = ways[i].setup | IORING_SETUP_SUBMIT_ALL | IORING_SETUP_CQSIZE |
-                     (options->restricted ? IORING_SETUP_R_DISABLED : 0) | (options->polled ? IORING_SETUP_IOPOLL : 0),
+                     (options->restricted ? IORING_SETUP_R_DISABLED : 0),
             .cq_entries = options->cq_entries ? options->cq_entries : 4 * options->entries,
         };
         error = TRM_CALL_NEGATIVE(ring_setup,
@@ -112,7 +112,7 @@ static int restrict_and_enable(trm_ring *ring) {
         rules[count++].register_op = TRM_REGISTER_NAPI;
     }
     rules[count].opcode = IORING_RESTRICTION_SQE_FLAGS_ALLOWED;
-    rules[count++].sqe_flags = IOSQE_FIXED_FILE | IOSQE_BUFFER_SELECT |
+    rules[count++].sqe_flags = IOSQE_FIXED_FILE | IOSQE_BUFFER_SELECT | IOSQE_ASYNC |
                                (TRM_ARMED ? IOSQE_IO_LINK | IOSQE_CQE_SKIP_SUCCESS : 0);
     int error = TRM_CALL_NEGATIVE(ring_restrict, enroll(ring, IORING_REGISTER_RESTRICTIONS, rules, count));
     if (error == 0) ring->features |= TRM_RING_RESTRICTED;
@@ -131,7 +131,7 @@ static void explain_here(int error, char *message, size_t capacity) {
 /// Ends a ring that was set up and cannot be used.
 static int undo(trm_ring *ring, int error) {
     trm_uring_destroy(ring);
-    ring->features = 0;
+    ring->features = ring->enter_flags = 0;
     return error;
 }
 
@@ -168,6 +168,8 @@ int trm_uring_create(trm_ring *ring, const trm_ring_options *options, char *mess
         ring->enter_descriptor = ring->uring.enter_ring_fd;
         ring->enter_flags = IORING_ENTER_REGISTERED_RING;
     }
+    // Otherwise a replica that waits for datagrams counts as waiting for a disk.
+    if (ring->uring.features & TRM_FEAT_NO_IOWAIT) ring->enter_flags |= TRM_ENTER_NO_IOWAIT;
     return 0;
 }
 

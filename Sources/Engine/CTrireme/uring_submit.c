@@ -77,6 +77,12 @@ int trm_ring_read(trm_ring *ring, unsigned file, void *to, uint32_t length, uint
     return 0;
 }
 
+void trm_ring_let_wait(trm_ring *ring) {
+    if (ring->threads) return;
+    struct io_uring_sq *queue = &ring->uring.sq;
+    queue->sqes[(queue->sqe_tail - 1) & queue->ring_mask].flags |= IOSQE_ASYNC;
+}
+
 int trm_ring_fsync(trm_ring *ring, unsigned file, bool data_only, uint64_t token) {
     if (ring->threads)
         return trm_threads_begin(ring->threads, TRM_SITE_ring_fsync, file, NULL, 0, 0, data_only, token);

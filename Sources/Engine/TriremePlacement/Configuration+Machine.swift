@@ -35,24 +35,26 @@ extension Configuration {
     }
 
     /// The members on the same host as `replica`: those at a loopback address, at its address, or at another one of this host's.
-    package func neighbours(of replica: Int, hostAddresses: Set<UInt32> = Self.hostAddresses) -> [Int] {
+    package func neighbours(of replica: Int, hostAddresses: Set<IPAddress> = Self.hostAddresses) -> [Int] {
         members.filter { member in
             guard member.id != replica, member.address != self.member(replica)?.address else { return true }
-            return IPv4.parse(member.address).map { $0 >> 24 == 127 || hostAddresses.contains($0) } ?? false
+            return IPAddress(member.address).map { $0.isLoopback || hostAddresses.contains($0) } ?? false
         }.map(\.id)
     }
 
-    package static var hostAddresses: Set<UInt32> {
+    package static var hostAddresses: Set<IPAddress> {
         var list: UnsafeMutablePointer<ifaddrs>?
         guard getifaddrs(&list) == 0, let first = list else { return [] }
         defer { freeifaddrs(first) }
         return Set(
             sequence(first: first) { $0.pointee.ifa_next }.compactMap { entry in
-                guard let address = entry.pointee.ifa_addr, address.pointee.sa_family == AF_INET else { return nil }
-                return UInt32(bigEndian: UnsafeRawPointer(address).loadUnaligned(as: sockaddr_in.self).sin_addr.s_addr)
+                guard let address = entry.pointee.ifa_addr,
+                    [AF_INET, AF_INET6].contains(Int32(address.pointee.sa_family))
+                else { return nil }
+                return IPAddress.read(address).address
             })
     }
-    package static func isHostAddress(_ address: UInt32) -> Bool {
-        address >> 24 == 127 || hostAddresses.contains(address)
+    package static func isHostAddress(_ address: IPAddress) -> Bool {
+        address.isLoopback || hostAddresses.contains(address)
     }
 }

@@ -11,12 +11,14 @@ struct CoreTable {
 
     /// The CPUs that threads may get, the most wanted first.
     private let candidates: [Topology.CPU]
+    private let nodes: NUMANodes
     private var uses: [Int: [(cpu: Int, use: Use)]] = [:]
 
     /// The last CPUs come first, since the system's own work gathers on the first ones.
     ///
     /// - Parameter skippedCores: so many of the most wanted cores come last instead.
-    init(_ cpus: [Topology.CPU], skippedCores: Int) {
+    init(_ cpus: [Topology.CPU], _ nodes: NUMANodes, skippedCores: Int) {
+        self.nodes = nodes
         let cores = Set(cpus.map(\.core)).sorted(by: >)
         let skipped = Set(cores.prefix(skippedCores % max(1, cores.count)))
         candidates = cpus.sorted {
@@ -33,14 +35,14 @@ struct CoreTable {
         Set(candidates.filter { $0.node == node && uses[$0.core] == nil }.map(\.core)).count
     }
 
-    /// Takes a CPU of the least used core, on `node` if there is a choice. Only a reactor shares a CPU with another pinned thread.
+    /// Takes a CPU of the least used core, as near to `node` as there is a choice. Only a reactor shares a CPU with another pinned thread.
     mutating func take(for use: Use, near node: Int) -> Topology.CPU? {
         func rank(_ cpu: Topology.CPU) -> (Int, Int, Int, Int) {
             let all = uses[cpu.core, default: []]
             // A front end has several threads, which the kernel cannot spread over isolated CPUs.
             let suits = cpu.isIsolated == (use != .frontEnd)
             return (
-                all.reduce(0) { $0 + $1.use.rawValue }, cpu.node == node ? 0 : 1, suits ? 0 : 1,
+                all.reduce(0) { $0 + $1.use.rawValue }, nodes.distance(node, cpu.node), suits ? 0 : 1,
                 all.count { $0.cpu == cpu.number }
             )
         }

@@ -1,18 +1,19 @@
 // The interface through which a member talks to the others, and what is odd about it.
 import CTrireme
 import TriremeConfiguration
+import TriremeTransport
 
 package struct MemberInterface {
     /// The one that the configuration names, or else the one that has the member's address.
     package let name: String
-    private let address: UInt32?
+    private let address: IPAddress?
     /// `nil` where no card has the address. A host that is routed to has it on loopback.
     private let holder: String?
 
     /// - Parameter named: the setting `interface`; empty where it is left out.
-    package init(named: String, address text: String) {
-        address = try? HostName.onlyAddress(text, "")
-        let found = address.flatMap { Self.find($0 >> 24 == 127 ? "127.0.0.1" : IPv4.description($0)) }
+    package init(named: String, address text: String, prefersV6: Bool = false) {
+        address = try? HostName.onlyAddress(text, "", prefersV6: prefersV6)
+        let found = address.flatMap { Self.find("\($0.isLoopback ? .loopback(v6: $0.isV6) : $0)") }
         // The start refuses an address that no interface has, and lists those that there are.
         name = named.isEmpty ? found.map(Self.name) ?? text : Self.find(named).map(Self.name) ?? named
         holder = found.flatMap { $0.loopback ? nil : Self.withoutLabel(Self.name($0)) }
@@ -21,7 +22,7 @@ package struct MemberInterface {
     /// One sentence for each way by which commands leave through another card than the address'.
     package func warnings(_ configuration: Configuration) -> [String] {
         guard let address, let holder else { return [] }
-        let own = "this member's address \(IPv4.description(address)) is on \(holder)"
+        let own = "this member's address \(address) is on \(holder)"
         var warnings: [String] = []
         if configuration.way == .multicast, Self.withoutLabel(name) != holder, Self.find(name) != nil {
             warnings.append(
@@ -30,7 +31,8 @@ package struct MemberInterface {
         }
         for member in configuration.members {
             var route = trm_interface()
-            guard let other = IPv4.parse(member.address), trm_route_find(address, other, &route) == 0, !route.loopback,
+            guard let other = IPAddress(member.address), trm_route_find(address.shim, other.shim, &route) == 0,
+                !route.loopback,
                 Self.name(route) != holder
             else { continue }
             return warnings + [
@@ -52,6 +54,6 @@ package struct MemberInterface {
 
 extension Configuration {
     package func interface(of member: Int) -> MemberInterface {
-        MemberInterface(named: interface, address: self.member(member)?.address ?? "")
+        MemberInterface(named: interface, address: self.member(member)?.localAddress ?? "", prefersV6: prefersV6)
     }
 }

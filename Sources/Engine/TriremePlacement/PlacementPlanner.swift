@@ -124,7 +124,7 @@ package struct PlacementPlanner {
 
     /// Without a node, the buffers are where the reactor first touches them.
     private func bufferNode(_ reactor: Topology.CPU) -> Int? {
-        topology.nodeCount > 1 && profile?.isOnNode != false ? reactor.node : nil
+        topology.nodeCount > 1 && profile?.isOnNode != false ? topology.nodes.memory(near: reactor.node) : nil
     }
 
     private func placement(on named: [Topology.CPU]) -> Placement {
@@ -157,7 +157,10 @@ package struct PlacementPlanner {
         where !card.interrupts.isEmpty && !all.contains(where: { $0.card.interrupts == card.interrupts }) {
             func rank(_ cpu: Topology.CPU) -> (Int, Int, Int, Int) {
                 let isTaken = named.contains { $0.core == cpu.core } || all.contains { $0.cpus.contains(cpu.number) }
-                return (cpu.isIsolated ? 1 : 0, isTaken ? 1 : 0, cpu.node == card.node ?? 0 ? 0 : 1, cpu.number)
+                return (
+                    cpu.isIsolated ? 1 : 0, isTaken ? 1 : 0, topology.nodes.distance(card.node ?? 0, cpu.node),
+                    cpu.number
+                )
             }
             let cores = topology.cpus.filter { $0.number == $0.core }.sorted { rank($0) < rank($1) }
             let reactors = min(
@@ -170,7 +173,7 @@ package struct PlacementPlanner {
 
     /// Every reactor chooses before any front end, and those before execution threads, which exist only under load.
     private func pin(on cpus: [Topology.CPU], _ plan: inout MachinePlan) {
-        var table = CoreTable(cpus, skippedCores: turn * replicas.count)
+        var table = CoreTable(cpus, topology.nodes, skippedCores: turn * replicas.count)
         func note(_ use: CoreTable.Use, on numbers: [Int]) {
             for cpu in numbers.compactMap({ topology[$0] }) { table.note(use, on: cpu) }
         }
@@ -214,7 +217,12 @@ package struct PlacementPlanner {
         return places.map { place in
             let near = [replicas[place].card?.node, replicas[place].diskNode].compactMap(\.self)
             let roomiest = room.max { ($0.value, -$0.key) < ($1.value, -$1.key) }?.key ?? 0
-            let node = (hasShards ? near.reversed() : near).first { room[$0] ?? 0 >= min(cores, 2) } ?? roomiest
+            let wanted: [Int] = hasShards ? near.reversed() : near
+            func rank(_ node: Int) -> (Int, Int, Int, Int) {
+                (topology.nodes.distance(wanted[0], node), wanted.contains(node) ? 0 : 1, -(room[node] ?? 0), node)
+            }
+            let open: [Int] = wanted.isEmpty ? [] : room.filter { $1 >= min(cores, 2) }.map(\.key)
+            let node = open.min { rank($0) < rank($1) } ?? roomiest
             room[node, default: 0] -= cores
             return node
         }
@@ -223,7 +231,13 @@ package struct PlacementPlanner {
     private func reason(for node: Int, _ replica: Replica) -> String {
         guard topology.nodeCount > 1 else { return "" }
         let near = [(replica.card?.node, "its card"), (replica.diskNode, "its disk")].filter { $0.0 == node }.map(\.1)
-        return "node \(node) has " + (near.isEmpty ? "the most free cores" : near.joined(separator: " and "))
+        guard near.isEmpty else { return "node \(node) has " + near.joined(separator: " and ") }
+        guard let first = hasShards ? replica.diskNode ?? replica.card?.node : replica.card?.node ?? replica.diskNode,
+            Set(topology.cpus.map(\.node)).contains(where: {
+                topology.nodes.distance(first, $0) > topology.nodes.distance(first, node)
+            })
+        else { return "node \(node) has the most free cores" }
+        return "node \(node) is the nearest to node \(first) that has free cores"
     }
 
     private func addAdvice(to plan: inout MachinePlan, isNamed: Bool) {
@@ -234,6 +248,11 @@ package struct PlacementPlanner {
         if !unused.isEmpty, !isNamed {
             plan.reasons.append(
                 "the plan leaves the isolated \(CPUList.words(unused)) to others: to use them, add them to this process' CPU affinity"
+            )
+        }
+        if topology.nodes.lacksLibrary {
+            plan.warnings.append(
+                "this host has several NUMA nodes and no libnuma.so.1, so threads and buffers may be far from the card and from each other: install libnuma1"
             )
         }
         if topology.allowed.allSatisfy(\.isIsolated) {

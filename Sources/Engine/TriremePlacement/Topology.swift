@@ -21,6 +21,7 @@ package struct Topology: Sendable, Equatable {
     package var cpus: [CPU]
     /// The container's limit, in CPUs' worth of time.
     package var quota: Int?
+    package var nodes: NUMANodes = NUMANodes()
 
     package init(_ cpus: [CPU], quota: Int? = nil) { (self.cpus, self.quota) = (cpus, quota) }
 
@@ -30,14 +31,10 @@ package struct Topology: Sendable, Equatable {
         let online = CPUList.parse(files.text("\(system)/cpu/online") ?? "0")
         let isolated = Set(CPUList.parse(files.text("\(system)/cpu/isolated")))
         let allowed = files.isLive ? Set(Placement.processors) : Set(online)
-        var nodes: [Int: Int] = [:]
-        for name in files.names(in: "\(system)/node") {
-            guard let node = Int(name.trimmingPrefix("node")) else { continue }
-            for cpu in CPUList.parse(files.text("\(system)/node/\(name)/cpulist")) { nodes[cpu] = node }
-        }
-        cpus = allowed.union(online).sorted().map { number in
+        nodes = files.isLive ? NUMANodes(ofThisHostWith: online, files) : NUMANodes(recordedIn: files)
+        cpus = allowed.union(online).sorted().map { [nodes] number in
             let siblings = CPUList.parse(files.text("\(system)/cpu/cpu\(number)/topology/thread_siblings_list"))
-            var cpu = CPU(number, node: nodes[number] ?? 0, core: siblings.first)
+            var cpu = CPU(number, node: nodes.node(ofCPU: number), core: siblings.first)
             (cpu.isIsolated, cpu.isAllowed) = (isolated.contains(number), allowed.contains(number))
             return cpu
         }

@@ -160,14 +160,14 @@ public struct Framing: ~Copyable {
     ///
     /// - Parameters:
     ///   - datagram: not empty. An encrypted message is decrypted in place. A plain one is changed and restored while checksums are computed.
-    ///   - source: the sender's IPv4 address, in host byte order.
+    ///   - source: the sender's address.
     ///   - free: buffers to assemble batches in.
     ///   - spare: is pushed onto `free` if, and only if, the result is a fragment. It may hold the datagram itself.
     ///   - isPlaced: the datagram is a plain fragment without its slice, which is where ``place(forRun:bytes:from:free:counters:)`` has said.
     ///   - counters: get the outcome of assembly, which the result does not show. The caller counts the rest.
     /// - Returns: the message and the bytes that it used. A refusal other than a replay uses all: its length cannot be trusted.
     public mutating func receive(
-        _ datagram: UnsafeMutableRawBufferPointer, from source: UInt32, free: inout BufferStack,
+        _ datagram: UnsafeMutableRawBufferPointer, from source: IPAddress, free: inout BufferStack,
         spare: ProvidedBuffer? = nil, isPlaced: Bool = false, counters: inout TransportCounters
     ) -> (message: Message, bytes: Int) {
         let view = UnsafeRawBufferPointer(datagram)
@@ -190,8 +190,8 @@ public struct Framing: ~Copyable {
         guard let message = EncryptedMessage(first: datagram) else { return refuse(.length) }
         // Zeros follow a question about the path.
         let whole = header.kind == DatagramKind.pathQuestion.rawValue ? datagram.count : message.count
-        guard message.source == source else { return refuse(.address) }
-        if let reason = encryption.decrypt(message) {
+        guard message.source == source.low else { return refuse(.address) }
+        if let reason = encryption.decrypt(message, from: source) {
             // Somebody may have sent a copy of this message alone, ahead of the datagram. What follows it is still new.
             return reason == .replay ? (.refused(reason, claims: sender), whole) : refuse(reason)
         }
@@ -200,7 +200,8 @@ public struct Framing: ~Copyable {
                 start: message.bytes + message.count - Int(header.payloadBytes), count: Int(header.payloadBytes))
             guard let greeting = Greeting(reading: body.bytes) else { return refuse(.malformed) }
             return (
-                .greeting(answer: encryption.take(greeting, in: message, isFromItsAddress: isFromItsAddress)),
+                .greeting(
+                    answer: encryption.take(greeting, in: message, from: source, isFromItsAddress: isFromItsAddress)),
                 datagram.count
             )
         }
@@ -210,7 +211,8 @@ public struct Framing: ~Copyable {
     }
 
     private mutating func receivePlain(
-        _ datagram: UnsafeMutableRawBufferPointer, from source: UInt32, free: inout BufferStack, spare: ProvidedBuffer?,
+        _ datagram: UnsafeMutableRawBufferPointer, from source: IPAddress, free: inout BufferStack,
+        spare: ProvidedBuffer?,
         isPlaced: Bool = false, counters: inout TransportCounters
     ) -> (message: Message, bytes: Int) {
         let (bytes, view) = (datagram.baseAddress!, UnsafeRawBufferPointer(datagram))
@@ -239,7 +241,7 @@ public struct Framing: ~Copyable {
     ///   - first: the first datagram. Only its header has to be there.
     ///   - bytes: of all slices.
     mutating func place(
-        forRun first: UnsafeMutableRawBufferPointer, bytes: Int, from source: UInt32, free: inout BufferStack,
+        forRun first: UnsafeMutableRawBufferPointer, bytes: Int, from source: IPAddress, free: inout BufferStack,
         counters: inout TransportCounters
     ) -> UnsafeMutableRawPointer? {
         guard FragmentHeader.isPlain(UnsafeRawBufferPointer(first).bytes), encryption?.isRequired != true,

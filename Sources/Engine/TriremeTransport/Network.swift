@@ -41,8 +41,8 @@ public protocol Network: ~Copyable {
     mutating func multicast(_ batch: BatchDescriptor, payload: UnsafeRawPointer, token: UInt32)
     /// Sends a batch to one member (repair). `payload` stays untouched until ``Arrival/sent(token:)``.
     mutating func send(_ batch: BatchDescriptor, payload: UnsafeRawPointer, to: ReplicaID, token: UInt32)
-    /// The others' datagrams come from this address from now on, and go to it. IPv4, in host byte order.
-    mutating func move(_ member: ReplicaID, to address: UInt32)
+    /// The others' datagrams come from this address from now on, and go to it.
+    mutating func move(_ member: ReplicaID, to address: IPAddress)
     /// These are the members from now on. A machine in another of the first `seats` seats is still heard, so that it can be told that it has left.
     mutating func follow(members: MemberSet, seats: Int)
 
@@ -76,7 +76,7 @@ extension Network where Self: ~Copyable {
     }
     public mutating func endSending() {}
     public mutating func callFormerFounder(_ body: UnsafeRawBufferPointer) {}
-    public mutating func move(_ member: ReplicaID, to address: UInt32) {}
+    public mutating func move(_ member: ReplicaID, to address: IPAddress) {}
     public mutating func follow(members: MemberSet, seats: Int) {}
 
     /// Sends a control message to one member. `fill` writes its body.

@@ -4,6 +4,7 @@ import Logging
 import NIOCore
 import NIOPosix
 import Synchronization
+import Trireme
 
 final class RespPort: Sendable {
     private let state: Mutex<(listeners: [any Channel], loops: [RespLoop])> = Mutex(([], []))
@@ -90,7 +91,9 @@ final class RespPort: Sendable {
                     throw RespPortError(host: host, port: port, waitedMilliseconds: waited)
                 }
             }
-            if waited == 0 { logger.info("RESP waits for its port", metadata: ["address": "\(host):\(port)"]) }
+            if waited == 0 {
+                logger.info("RESP waits for its port", metadata: ["address": "\(IPAddress.join(host, port))"])
+            }
             try await Task.sleep(for: .milliseconds(stepMilliseconds))
             waited += stepMilliseconds
         }

@@ -3,6 +3,7 @@ import Logging
 import NIOCore
 import NIOPosix
 import Synchronization
+import Trireme
 
 /// Counts that all event loops share.
 package final class RespShared: Sendable {
@@ -81,7 +82,7 @@ package final class RespServer: Sendable {
         if configuration.keepsTime, let loop = self.loops.first { loop.eventLoop.execute { loop.startClock() } }
         logger.info(
             node?.isRedirector == true ? "RESP clients are sent to other nodes" : "RESP clients are served",
-            metadata: ["address": "\(host):\(self.port)"])
+            metadata: ["address": "\(IPAddress.join(host, self.port))"])
     }
 
     package func onEachThread(_ job: @escaping @Sendable () -> Void) {

@@ -15,7 +15,7 @@ extension Replica {
     /// The replica tells the other members the address, so that their live pages show it too. It keeps a loopback address to
     /// itself, unless it is a member at a loopback address.
     ///
-    /// - Parameter address: an IPv4 address of this host and a TCP port. `0.0.0.0` stands for all addresses, and port 0 for any free port.
+    /// - Parameter address: an IP address of this host and a TCP port. `0.0.0.0` stands for all addresses, and port 0 for any free port.
     ///   `nil`: this member's `adminAddress` in the configuration.
     /// - Throws: `TriremeError` `invalidArgument` when the address is malformed or there is none; `network` when nothing can listen there;
     ///   `invalidConfiguration` when `tls` or `usersFile` cannot be used; `stopped` when the replica has ended.
@@ -30,8 +30,7 @@ extension Replica {
             wording: .library(directory: dataDirectory), gate: try AdminGate(configuration, warn: host.warn))
         site.attach(host)
         let admin = try await ReplicaAdmin.listen(site, at: wanted)
-        func isLoopback(_ address: UInt32) -> Bool { address >> 24 == 127 }
-        if !isLoopback(wanted.address) || isLoopback(report.members[report.me].address) {
+        if !wanted.address.isLoopback || report.members[report.me].address.isLoopback {
             host.announce(adminAddress: admin.hostPort)
         }
         return admin
@@ -62,7 +61,7 @@ extension Configuration {
         guard let address = HostPort.toListen(at: text) else {
             throw TriremeError(
                 .invalidArgument,
-                "serveAdmin: the address is \(text.debugDescription); an IPv4 address and a port from 0 to 65535 are needed, such as \"127.0.0.1:9100\""
+                "serveAdmin: the address is \(text.debugDescription); an IP address and a port from 0 to 65535 are needed, such as \"127.0.0.1:9100\""
             )
         }
         return address

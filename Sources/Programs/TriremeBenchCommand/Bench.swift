@@ -129,7 +129,7 @@ package struct Bench: ParsableCommand {
             "A blank block device for a replica's log, once for each replica. The bench overwrites it.",
             valueName: "path"))
     var logDevice: [String] = []
-    @Flag(help: "Poll the completions of those devices.")
+    @Flag(help: "Has no effect.")
     var pollLogDevice: Bool = false
     @Option(
         help: ArgumentHelp(
@@ -426,11 +426,10 @@ package struct Bench: ParsableCommand {
             options.commandsPerSecond = number
         }
         if let group {
-            let parts = group.split(separator: ":", omittingEmptySubsequences: false)
-            guard parts.count == 2, let port = UInt16(parts[1]) else {
+            guard let (address, port) = IPAddress.split(group) else {
                 throw ValidationError("--group is \"\(group)\"; ADDRESS:PORT is needed, such as 239.77.1.1:7400")
             }
-            options.group = .init(address: String(parts[0]), port: port)
+            options.group = .init(address: address, port: port)
         }
         options.sequencer = sequencer.map(Configuration.Sequencer.init(word:)) ?? file?.sequencer ?? options.sequencer
         options.fault = try fault()

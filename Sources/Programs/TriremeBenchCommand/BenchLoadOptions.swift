@@ -90,7 +90,7 @@ struct BenchLoadOptions: ParsableArguments {
                 let address = try? HostName.onlyAddress(host, "")
             else {
                 throw ValidationError(
-                    "--client-hosts has \"\(text)\"; an IPv4 address or a known name with a port is needed, such as 10.0.1.1:7500"
+                    "--client-hosts has \"\(text)\"; an IP address or a known name with a port is needed, such as 10.0.1.1:7500"
                 )
             }
             return HostPort(address: address, port: port)

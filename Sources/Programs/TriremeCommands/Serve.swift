@@ -84,6 +84,17 @@ struct Serve: ParsableCommand {
             }
             if format { try member.configuration.checkFounds(host: member.id) }
             try host.check(member)
+            var isStopped: Bool = false
+            member.configuration.awaitOwnName(of: member.id, tell: { Announcer.warn($0) }) {
+                if case .end = signals.wait(milliseconds: 0) { isStopped = true }
+                return !isStopped
+            }
+            if isStopped { return ServeOutput.flush(orExitWith: 0) }
+            // Otherwise the replica would wait once more.
+            if member.configuration.address(of: member.entry.address) == nil {
+                _ = try HostName.onlyAddress(
+                    member.entry.address, "members: member \(member.id) has address \"\(member.entry.address)\"")
+            }
             if hasShards { try serveShards(member, signals) } else { try serve(member, joins: joins, signals) }
             ServeOutput.flush(orExitWith: 0)
         } catch {
@@ -121,9 +132,10 @@ struct Serve: ParsableCommand {
             && (HostDirectory.record(at: data) != nil || [.founded, .memory].contains(DirectoryStage(of: data)))
         var member =
             if let joinAddress, !hasRun || !ServedMember.isKept(in: data) {
-                try ServedMember(joining: joinAddress, id: replica, credentials)
+                try ServedMember(joining: joinAddress, id: replica, bindAddress: own.bindAddress, credentials)
             } else {
-                try ServedMember(file: config, id: replica, directory: data, joins: join && !hasRun)
+                try ServedMember(
+                    file: config, id: replica, directory: data, joins: join && !hasRun, bindAddress: own.bindAddress)
             }
         if let joinAddress, hasRun { try member.compare(with: joinAddress, directory: data, credentials) }
         try member.apply(own, directory: data)

@@ -59,14 +59,14 @@ public final class ClientListener: Sendable {
     }
 
     private static func isOnThisHost(_ member: Configuration.Member) -> Bool {
-        member.address.hasPrefix("127.") || member.address == "localhost"
+        IPAddress.isLoopback(member.address) || member.address == "localhost"
     }
 
     /// The name in the configuration is the one that a certificate has.
     private static func ownHost(of replica: Replica) -> String {
         let report = replica.host.board.report
         return replica.configuration.member(report.me)?.advertisedAddresses[0]
-            ?? IPv4.description(report.members[report.me].address)
+            ?? report.members[report.me].address.description
     }
 
     /// Reads the files that `usersFile` and `tls` name again. A user that was removed or changed loses its connections.

@@ -8,13 +8,13 @@ package struct HostAdmission: Sendable {
     /// It rises whenever a secret goes.
     let removedSecrets: @Sendable () -> Int
     /// Whether a connection from this address may be a host's although it has no key. The members' datagrams are checked alike.
-    let admitsUnkeyed: @Sendable (UInt32) -> Bool
+    let admitsUnkeyed: @Sendable (IPAddress) -> Bool
     /// Set for the ports of a host without a `clientPort`.
     var isForHostsOnly: Bool = false
 
     package init(
         keyedTLS: @escaping @Sendable () -> TLSSession?, removedSecrets: @escaping @Sendable () -> Int,
-        admitsUnkeyed: @escaping @Sendable (UInt32) -> Bool
+        admitsUnkeyed: @escaping @Sendable (IPAddress) -> Bool
     ) {
         (self.keyedTLS, self.removedSecrets, self.admitsUnkeyed) = (keyedTLS, removedSecrets, admitsUnkeyed)
     }
@@ -24,7 +24,7 @@ package struct HostAdmission: Sendable {
         if connection.stream.isKeyed {
             return .admitted(Caller { [first = connection.removedSecrets] in removedSecrets() == first })
         }
-        return isForHostsOnly && connection.peer.address.v4.map(admitsUnkeyed) != true ? .onlyHosts : nil
+        return isForHostsOnly && !admitsUnkeyed(connection.peer.address) ? .onlyHosts : nil
     }
 }
 

@@ -31,7 +31,7 @@ package final class HostListeners: Sendable {
             let made = try Mailbox()
             try ListenerLoop(
                 Signpost(served: nil, directory: directory, registers: registers),
-                Self.places(own, port).map(ListeningSocket.init), gate,
+                Self.places(own, port, in: file).map(ListeningSocket.init), gate,
                 made,
                 ListenerLimits(), warn: warn
             ).start()
@@ -63,7 +63,8 @@ package final class HostListeners: Sendable {
         if mailbox == nil { own.clientAddresses = [] }
         do {
             let listener = try ClientListener(
-                replica, on: Self.places(own, port), advertising: IPAddress.join(own.advertisedAddresses[0], port),
+                replica, on: Self.places(own, port, in: replica.configuration),
+                advertising: IPAddress.join(own.advertisedAddresses[0], port),
                 gate, directory,
                 ListenerLimits())
             if mailbox != nil { directory.add(replica, shard: shard, at: listener.address) }
@@ -92,8 +93,13 @@ package final class HostListeners: Sendable {
     }
 
     /// Other hosts come to the member's own address. A name may stand for any address of the host.
-    private static func places(_ own: Configuration.Member, _ port: UInt16) throws(TriremeError) -> [String] {
-        try own.listeningAddresses(and: [IPv4.parse(own.address) == nil ? "0.0.0.0" : own.address]).map {
+    private static func places(_ own: Configuration.Member, _ port: UInt16, in file: Configuration) throws(TriremeError)
+        -> [String]
+    {
+        let isV6: Bool = file.address(of: own.localAddress)?.isV6 ?? file.prefersV6
+        return try own.listeningAddresses(and: [
+            HostName.isNeeded(own.localAddress) ? "\(IPAddress.any(v6: isV6))" : own.localAddress
+        ]).map {
             IPAddress.join("\($0)", port)
         }
     }

@@ -23,7 +23,7 @@ final class ListeningSocket {
             )
         }
         (descriptor, self.address, port) = (try makeSocket(family: address.family), address, place.port)
-        if address.v4 == nil { Self.set(descriptor, Int32(IPPROTO_IPV6), IPV6_V6ONLY, 1) }
+        if address.isV6 { Self.set(descriptor, Int32(IPPROTO_IPV6), IPV6_V6ONLY, 1) }
         Self.set(descriptor, SOL_SOCKET, SO_REUSEADDR, 1)
         let bound = address.withSocketAddress(port: port) { place, length in
             var length = length

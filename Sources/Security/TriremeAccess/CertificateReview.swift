@@ -43,7 +43,9 @@ struct CertificateReview: Sendable {
                 "lists \(name), and commands with --at refuse a name with an underscore: give them another name, or the address"
         }
         // Clients may know a member by any name.
-        guard let address, !names.contains(address), names.allSatisfy({ IPv4.parse($0) != nil }) else { return nil }
+        guard let address, !names.contains(IPAddress(address)?.description ?? address),
+            names.allSatisfy({ IPAddress($0) != nil })
+        else { return nil }
         return
             "lists \(names.joined(separator: ", ")) and not \(address), so clients that connect there refuse it: check that it is this member's"
     }

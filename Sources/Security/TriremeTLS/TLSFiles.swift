@@ -145,13 +145,13 @@ package enum TLSFiles {
         }
     }
 
-    /// The host names, in lower case, and the IPv4 addresses that a certificate is for.
+    /// The host names, in lower case, and the addresses that a certificate is for.
     package static func names(of certificate: NIOSSLCertificate) -> Set<String> {
         Set(
             certificate._subjectAlternativeNames().compactMap { name in
                 switch name.nameType {
                 case .dnsName: String(decoding: name.contents, as: UTF8.self).lowercased()
-                case .ipAddress where name.contents.count == 4: name.contents.map(String.init).joined(separator: ".")
+                case .ipAddress where [4, 16].contains(name.contents.count): "\(IPAddress(bytes: Array(name.contents)))"
                 default: nil
                 }
             })

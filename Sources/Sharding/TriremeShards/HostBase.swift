@@ -39,6 +39,7 @@ package final class HostBase: Sendable {
         isDaemon: Bool, warn: @escaping @Sendable (String) -> Void
     ) throws(TriremeError) {
         let host = plan.host
+        configuration.awaitOwnName(of: host, tell: warn)
         let directory = try HostDirectory(
             at: dataDirectory, configuration, plan: plan, format: format, joins: joins, warn: warn)
         let registerFile = RegisterFile(in: dataDirectory, of: file.clusterID)

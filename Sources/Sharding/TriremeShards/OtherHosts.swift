@@ -60,7 +60,7 @@ struct OtherHosts: Sendable {
                 let member = try? file.ofShard(shard.id).members.first(where: { $0.shardAddress?.lowercased() == told }
                 ), let port = member.shardPort
             else { return told }
-            return "\(member.address):\(port)"
+            return IPAddress.join(member.address, port)
         }
         (settings.directions, entry.addresses) = (directions, try directions().get())
         return settings.ofShard(entry)

@@ -7,7 +7,7 @@ import TriremeCore
 private let fourth = Versions(level: Versions.membershipLevel, machine: 1)
 
 /// The members of epoch 2, of which replica 2 begins anew.
-private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), address: UInt32 = 0) -> Entry {
+private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), address: IPAddress = 0) -> Entry {
     var members = Membership(epoch: 2)
     members.seats[2] = Seat(since: since, address: address)
     return Entry(members)
@@ -133,7 +133,7 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
     @Test func twoEpochsInARowAreFollowed() {
         let cluster = cluster(5)
         cluster.crash(4)
-        for address: UInt32 in 1...2 {
+        for address: IPAddress in [1, 2] {
             cluster.step(cluster.nodes[1], .change(SeatChange(ReplicaID(2), address: address, keepsData: true)))
             cluster.run(milliseconds: 300)
         }

@@ -56,7 +56,7 @@ struct LogDeviceTests {
     }
 
     @Test(arguments: [false, true])
-    func writesThroughARingAndIsReusedWithoutItsOldRecords(hasOwnRing: Bool) throws {
+    func writesThroughARingAndIsReusedWithoutItsOldRecords(isBusy: Bool) throws {
         let (loop, frames) = (try LoopDevice(sectorBytes: 4_096), Frames())
         try loop.format()
         do {
@@ -68,16 +68,19 @@ struct LogDeviceTests {
             defer { trm_ring_destroy(ring) }
             _ = trm_ring_register_files(ring, files, UInt32(files.count))
             log.device.attach(ring: ring, firstFile: 0)
-            let why = log.device.beginPolling(beside: ring, region: UnsafeMutableRawBufferPointer(start: nil, count: 0))
-            #expect(why?.hasSuffix("Completions arrive by interrupt") == true)
-            if hasOwnRing { log.device.poll(through: try PolledRing(files.last!, options: options, region: nil)) }
+            let faults = try #require(trm_faults_create())
+            var busy = trm_fault(
+                site: trm_site_find("ring_write"), kind: TRM_FAULT_ERROR, value: UInt64(EAGAIN), skip: 0, times: 3)
+            if isBusy { trm_faults_arm(faults, &busy) }
+            trm_faults_adopt(faults)
+            // Threads of the ring may still use the faults, so they are not freed.
+            defer { trm_faults_adopt(nil) }
             for sequence in 1...3 as ClosedRange<UInt64> {
                 let (batch, frame) = frames.batch(sequence, bytes: 30_000)
                 _ = log.append(batch, frame: frame, buffer: 0)
                 log.pump()
-                let wasPolled = log.device.needsPolling
                 let isDrained = log.device.drain(nanoseconds: 20_000_000_000)
-                #expect(wasPolled == hasOwnRing && isDrained)
+                #expect(isDrained)
                 _ = log.told()
             }
         }

@@ -187,7 +187,7 @@ final class Node {
             // One that has forgotten nothing moves, so that a new epoch begins all the same.
             let hasForgotten = core.status(of: next).pointee.flags.contains(.hasForgotten)
             let address = hasForgotten ? 0 : core.epochs.current.epoch
-            step(.change(SeatChange(next, address: address, keepsData: !hasForgotten)))
+            step(.change(SeatChange(next, address: IPAddress(v4: address), keepsData: !hasForgotten)))
             carryOut()
         case .candidacy:
             core.takeBallot(into: &effects)

@@ -42,7 +42,7 @@ package struct ChangeWords: CustomStringConvertible {
         case (_, let id?) where isOfSeat:
             return .seat(try host.seatChange(id, address: value, keepsData: verb == "move"))
         case ("add", let id):
-            return .add(address: try ReplicaHost.address(value ?? ""), role: try role(more), id: id)
+            return .add(address: try host.address(value ?? ""), role: try role(more), id: id)
         case ("remove", let id?):
             try checkIsMeant(id, at: host)
             return .assign(nil, to: id, quorums: try quorums(at: host, without: id))
@@ -61,9 +61,9 @@ package struct ChangeWords: CustomStringConvertible {
         let report = host.board.report
         guard report.ids.contains(id) else { return }
         let member = report.members[id]
-        let place = IPv4.description(member.address)
+        let place = member.address.description
         if let value {
-            guard try ReplicaHost.address(value) != member.address else { return }
+            guard try host.address(value) != member.address else { return }
             throw ControlError(
                 "member \(id) is at \(place) by now, and not at \(value), so nothing was changed: try again")
         }

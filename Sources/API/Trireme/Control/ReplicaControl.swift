@@ -236,7 +236,7 @@ package final class ReplicaControl: @unchecked Sendable {
 
     /// May look up a name.
     private static func member(at text: String, of host: ReplicaHost) throws -> Int? {
-        let (address, report) = (try ReplicaHost.address(text), host.board.report)
+        let (address, report) = (try host.address(text), host.board.report)
         let ids = report.ids.filter { report.members[$0].address == address }
         guard ids.count < 2 else {
             throw ControlError("\(Configuration.list("member", ids)) share \(text): name one by its number")
@@ -247,10 +247,10 @@ package final class ReplicaControl: @unchecked Sendable {
 
     private func place(of id: Int, _ report: ReplicaReport) -> String {
         let member = report.members[id]
-        let entry = configuration.member(id)?.address ?? IPv4.description(member.address)
+        let entry = configuration.member(id)?.address ?? member.address.description
         guard member.address != 0 else { return "Member \(id) has no address: this machine cannot look up \(entry)." }
-        let address = IPv4.description(member.address)
-        let isChanged = member.seat.address != 0 || (IPv4.parse(entry) ?? member.address) != member.address
+        let address = member.address.description
+        let isChanged = member.seat.address != 0 || (IPAddress(entry) ?? member.address) != member.address
         return "Member \(id) " + (isChanged ? "is reached at \(address)" : "is at \(address)")
             + (entry == address ? "" : " (the cluster file says \(entry))")
             + (Self.progress(of: member).map { "; \($0)." } ?? ".")

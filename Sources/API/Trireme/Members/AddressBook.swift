@@ -5,7 +5,7 @@ import TriremeRuntime
 package struct AddressBook: Equatable {
     private struct Note: Equatable {
         /// What the order said when the rest was noted; 0: nothing.
-        var seatAddress: UInt32 = 0
+        var seatAddress: IPAddress = 0
         /// The name that the member has given for itself.
         var hostName: String?
         /// The file's entry that the seat's address took the place of. An entry that differs is the operator's correction.
@@ -23,7 +23,7 @@ package struct AddressBook: Equatable {
         for line in text.split(whereSeparator: \.isNewline) {
             let words = line.split(separator: " ").map(String.init)
             guard words.count == 4, let member = Int(words[0]), notes.indices.contains(member),
-                let address = IPv4.parse(words[1])
+                let address = IPAddress(words[1])
             else { continue }
             notes[member] = Note(
                 seatAddress: address, hostName: HostName.isValid(words[2]) ? words[2] : nil,
@@ -33,14 +33,14 @@ package struct AddressBook: Equatable {
 
     package var text: String {
         notes.enumerated().filter { $1 != Note() }.map { member, note in
-            "\(member) \(IPv4.description(note.seatAddress)) \(note.hostName ?? "-") \(note.outdatedEntry ?? "-")\n"
+            "\(member) \(note.seatAddress) \(note.hostName ?? "-") \(note.outdatedEntry ?? "-")\n"
         }.joined()
     }
 
     /// The order has this address for a member.
     ///
     /// - Parameter outdatesEntry: whether the file's entry is known to lead to where the member was before.
-    package mutating func note(seatAddress: UInt32, of member: Int, outdatesEntry: Bool) {
+    package mutating func note(seatAddress: IPAddress, of member: Int, outdatesEntry: Bool) {
         guard seatAddress != 0, seatAddress != notes[member].seatAddress else { return }
         notes[member] = Note(
             seatAddress: seatAddress, outdatedEntry: outdatesEntry && !entries[member].isEmpty ? entries[member] : nil)
@@ -54,7 +54,7 @@ package struct AddressBook: Equatable {
         let (note, entry) = (notes[member], entries[member])
         let all = [
             entry.isEmpty || entry == note.outdatedEntry ? nil : entry, note.hostName,
-            note.seatAddress == 0 ? nil : IPv4.description(note.seatAddress),
+            note.seatAddress == 0 ? nil : note.seatAddress.description,
         ]
         return all.reduce(into: []) { places, place in if let place, !places.contains(place) { places.append(place) } }
     }

@@ -60,12 +60,14 @@ final class AddressKeeper: @unchecked Sendable {
             book.note(hostName: name, of: member)
         }
         if sought.remove(member) != nil {
-            reactor.options.tell(.info("member: replica \(member) is reached at \(IPv4.description(now.address))"))
+            reactor.options.tell(.info("member: replica \(member) is reached at \(now.address)"))
         }
     }
 
     private func seek(_ member: Int, _ report: ReplicaReport) {
-        let found = book.places(of: member).compactMap { try? HostName.onlyAddress($0, "") }.filter {
+        let found = book.places(of: member).compactMap {
+            try? HostName.onlyAddress($0, "", prefersV6: report.members[report.me].address.isV6)
+        }.filter {
             $0 != report.members[member].address
                 && MemberChangePlan.refusal(of: $0, for: member, report, force: true) == nil
         }

@@ -54,7 +54,9 @@ extension Configuration {
     package mutating func equip(at place: Int, like model: Member, adminAddress: String?) {
         let bare = members[place]
         let isShared = members.count { $0.address == bare.address } > 1
-        members[place].disks = model.disks.map { isShared || bare.address.hasPrefix("127.") ? "\($0)-\(bare.id)" : $0 }
+        members[place].disks = model.disks.map {
+            isShared || IPAddress.isLoopback(bare.address) ? "\($0)-\(bare.id)" : $0
+        }
         let withoutPorts = members[place]
         // On a shared machine it takes the first ports that the file leaves free.
         for step in 0..<(isShared ? 1_024 : Shard.mostOnHost) {
@@ -72,16 +74,16 @@ extension Configuration.Member {
     /// Its admin address as another machine would name it; `nil` where it listens for its own machine only.
     package var reachableAdminAddress: String? {
         guard let admin = adminAddress.flatMap(HostPort.init) else { return nil }
-        guard admin.address != 0 else { return "\(address):\(admin.port)" }
-        return admin.address >> 24 != 127 || address.hasPrefix("127.") ? "\(admin)" : nil
+        guard !admin.address.isAny else { return IPAddress.join(address, admin.port) }
+        return !admin.address.isLoopback || IPAddress.isLoopback(address) ? "\(admin)" : nil
     }
 
     /// An admin address like this member's for another machine. It listens everywhere, or for its own machine only, where this one does.
     package func adminAddress(at machine: String, port: (UInt16) -> UInt16?) -> String? {
         guard let admin = adminAddress.flatMap(HostPort.init), let port = port(admin.port),
-            let address = IPv4.parse(machine)
+            let address = IPAddress(machine)
         else { return nil }
-        let keepsHost = admin.address == 0 || (admin.address >> 24 == 127 && address >> 24 != 127)
+        let keepsHost = admin.address.isAny || (admin.address.isLoopback && !address.isLoopback)
         return "\(HostPort(address: keepsHost ? admin.address : address, port: port))"
     }
 }

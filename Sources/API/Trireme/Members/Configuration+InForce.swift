@@ -50,11 +50,11 @@ extension Configuration {
 
     private func entry(of id: Int, _ report: ReplicaReport, name: String?, told: HostPort?) -> Member {
         let found = report.members[id]
-        var entry = Member(id: id, address: IPv4.description(found.address))
+        var entry = Member(id: id, address: found.address.description)
         // The file's entry may be that of a machine which had the number before.
         if let written = member(id) {
             let isThere =
-                IPv4.parse(written.address).map { $0 == found.address }
+                IPAddress(written.address).map { $0 == found.address }
                 ?? (found.seat.address == 0 || name == written.address)
             // A machine that is added at the address of a removed one takes none of that one's devices.
             let isNew = found.awaitsSuccessor && !found.isAcceptor
@@ -62,7 +62,7 @@ extension Configuration {
         }
         entry.role = report.shape.stateless.contains(ReplicaID(id)) ? .witness : found.isAcceptor ? .voter : .learner
         // Secrets are sent to the admin addresses of a file, so a member's word counts only for its own machine.
-        if let told, told.address == 0 || told.address == found.address { entry.adminAddress = "\(told)" }
+        if let told, told.address.isAny || told.address == found.address { entry.adminAddress = "\(told)" }
         return entry
     }
 }

@@ -7,7 +7,7 @@ package enum ChangeRequest: Sendable {
     /// A replacement or a move.
     case seat(SeatChange)
     /// Without an id, the member gets the lowest vacant number.
-    case add(address: UInt32, role: MemberRole, id: Int?)
+    case add(address: IPAddress, role: MemberRole, id: Int?)
     /// Without a role, the member is removed.
     case assign(MemberRole?, to: Int, quorums: Configuration.QuorumSystem?)
     case quorums(Configuration.QuorumSystem)

@@ -33,7 +33,7 @@ extension MemberChangePlan {
     ) throws(TriremeError) {
         let id = change.member.index
         let member = report.members[id]
-        let place = IPv4.description(change.address == 0 ? member.address : change.address)
+        let place = (change.address == 0 ? member.address : change.address).description
         if let reason = Self.reasonItHolds(change, member, place: place), !force || change.keepsData {
             self = .holding("Member \(id) \(reason)", member: id)
             return
@@ -93,17 +93,22 @@ extension MemberChangePlan {
     }
 
     /// Why a member cannot be at an address.
-    package static func refusal(of address: UInt32, for member: Int, _ report: ReplicaReport, force: Bool) -> String? {
-        func isLoopback(_ address: UInt32) -> Bool { address >> 24 == 127 }
-        guard (1..<224).contains(address >> 24) else {
+    package static func refusal(of address: IPAddress, for member: Int, _ report: ReplicaReport, force: Bool) -> String?
+    {
+        guard !address.isLinkLocalV6 else { return "it is link-local; give the interface one such as fd00::9" }
+        guard address.isOfMachine, address.isV6 || address.low >> 24 != 0 else {
             return "no single machine has it; name the one on its interface"
         }
         let own = report.members[report.me].address
-        guard isLoopback(address) == isLoopback(own) else {
-            return "this replica is at \(IPv4.description(own)), and a loopback address reaches loopback addresses only"
+        guard address.isV6 == own.isV6 else {
+            return
+                "this replica is at \(own), and a cluster uses either IPv4 or IPv6; a backup can be restored into the other family"
+        }
+        guard address.isLoopback == own.isLoopback else {
+            return "this replica is at \(own), and a loopback address reaches loopback addresses only"
         }
         let owners = report.ids.filter { report.members[$0].address == address }
-        guard let owner = owners.first, !force, !isLoopback(address), !owners.contains(member) else { return nil }
+        guard let owner = owners.first, !force, !address.isLoopback, !owners.contains(member) else { return nil }
         return "member \(owner) is there; add --force if both shall share that machine"
     }
 

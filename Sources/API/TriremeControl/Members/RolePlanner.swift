@@ -37,11 +37,12 @@ package struct RolePlanner {
 
     // MARK: The three requests
 
-    private func add(at address: UInt32, as role: MemberRole, id wanted: Int?) throws(TriremeError) -> MemberChangePlan
+    private func add(at address: IPAddress, as role: MemberRole, id wanted: Int?) throws(TriremeError)
+        -> MemberChangePlan
     {
-        let place = IPv4.description(address)
+        let place = address.description
         // The members of a local cluster share 127.0.0.1, so only one that has not started there makes a request a repetition.
-        let isShared = address == 0x7F00_0001
+        let isShared = address == .loopback(v6: address.isV6)
         let there = report.ids.filter { id in
             let member = report.members[id]
             return member.address == address && member.nextRole != .vacant

@@ -140,6 +140,7 @@ package enum ClusterFile {
                     adminAddress: member.string("adminAddress"), benchAddress: member.string("benchAddress"),
                     site: member.string("site")))
             list[place].role = try member.choice("role", default: MemberRole.voter)
+            list[place].bindAddress = member.string("bindAddress")
             list[place].publicKey = member.string("publicKey")
             list[place].logDevice = member.string("logDevice")
             list[place].clientPort = try member.port("clientPort")
@@ -150,6 +151,8 @@ package enum ClusterFile {
         var read = Configuration(clusterID: clusterID, members: list, interface: file.string("interface") ?? "")
         read.group.address = file.string("group.address") ?? read.group.address
         read.group.port = try file.port("group.port") ?? read.group.port
+        read.group.ttl = file.int("group.ttl") ?? read.group.ttl
+        read.dscp = file.int("dscp") ?? read.dscp
         read.epoch = file.int("epoch") ?? read.epoch
         read.durability = try file.choice("durability", default: read.durability)
         read.way = try file.choice("dissemination", default: read.way)

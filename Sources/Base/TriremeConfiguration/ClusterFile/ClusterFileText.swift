@@ -15,7 +15,7 @@ package enum ClusterFileText {
             }
             for (name, address) in [
                 ("adminAddress", member.adminAddress), ("benchAddress", member.benchAddress), ("site", member.site),
-                ("logDevice", member.logDevice), ("publicKey", member.publicKey),
+                ("logDevice", member.logDevice), ("publicKey", member.publicKey), ("bindAddress", member.bindAddress),
             ] {
                 if let address { parts.append(JSON.Member(name: name, value: .string(address))) }
             }
@@ -33,11 +33,7 @@ package enum ClusterFileText {
             .init(name: "clusterID", value: .string("\(configuration.clusterID)")),
             .init(name: "members", value: .array(members)),
             .init(name: "interface", value: .string(configuration.interface)),
-            .init(
-                name: "group",
-                value: .members([
-                    "address": .string(configuration.group.address), "port": .integer(Int(configuration.group.port)),
-                ])),
+            .init(name: "group", value: json(configuration.group)),
             .init(name: "durability", value: .string(configuration.durability.rawValue)),
             .init(
                 name: "log",
@@ -61,6 +57,7 @@ package enum ClusterFileText {
             all.append(.init(name: "maximumCommandBytes", value: .integer(configuration.maximumCommandBytes)))
         }
         all += memoryLimits(configuration)
+        if configuration.dscp != 0 { all.append(.init(name: "dscp", value: .integer(configuration.dscp))) }
         if let mtu = configuration.mtu { all.append(.init(name: "mtu", value: .integer(mtu))) }
         if configuration.io != .automatic {
             all.append(.init(name: "io", value: .string(configuration.io.rawValue)))
@@ -186,6 +183,14 @@ package enum ClusterFileText {
             ("sequencer", shard.sequencer.map { .string($0.word) }), ("interface", shard.interface.map(JSON.string)),
         ])
         return .object(settings + json(shard.quorums, shard.founded, epoch: shard.epoch))
+    }
+
+    private static func json(_ group: Configuration.Group) -> JSON {
+        let first: [JSON.Member] = [
+            .init(name: "address", value: .string(group.address)),
+            .init(name: "port", value: .integer(Int(group.port))),
+        ]
+        return .object(first + (group.ttl == 1 ? [] : [.init(name: "ttl", value: .integer(group.ttl))]))
     }
 
     private static func json(_ timeouts: Configuration.Timeouts) -> JSON {

@@ -3,7 +3,7 @@
 extension Configuration {
     /// The hosts' addresses at which a remote client learns where a shard is, as many as a client takes.
     package var guideAddresses: [String] {
-        Array(members.compactMap { host in host.clientPort.map { "\(host.address):\($0)" } }.prefix(256))
+        Array(members.compactMap { host in host.clientPort.map { IPAddress.join(host.address, $0) } }.prefix(256))
     }
 
     /// The shard with this number.
@@ -29,9 +29,8 @@ extension Configuration {
         own.sequencer = shard.sequencer ?? own.sequencer
         let offset = id &* Shard.groupStride
         own.group.port = try Self.port(group.port, plus: offset, "group.port", of: id)
-        if let address = IPv4.parse(group.address) {
-            own.group.address = IPv4.description(address &+ UInt32(truncatingIfNeeded: offset))
-        }
+        // The group then tells the family, also to a shard whose own members all have names.
+        if let address = group.firstAddress(v6: prefersV6) { own.group.address = "\(address.advanced(by: offset))" }
         return own
     }
 
@@ -47,6 +46,7 @@ extension Configuration {
             id: seat.id, address: seat.address ?? host.address,
             formerAddress: seat.address == nil ? host.formerAddress : nil, site: host.site)
         (member.role, member.logDevice) = (seat.role, seat.logDevice)
+        member.bindAddress = host.bindAddress
         member.clientAddresses = host.clientAddresses
         member.pollsLogDevice = host.pollsLogDevice && seat.logDevice != nil
         if let port = host.respPort {
@@ -100,7 +100,7 @@ extension Configuration {
             }
             let taken = Set((former + seats).map(\.host))
             let atAddress = members.filter { $0.address == member.address }.map(\.id)
-            let isShared = atAddress.count > 1 || member.address.hasPrefix("127.")
+            let isShared = atAddress.count > 1 || IPAddress.isLoopback(member.address)
             let found = atAddress.first { !taken.contains($0) } ?? (isShared ? nil : atAddress.first)
             let host = hostOf(member) ?? kept?.host ?? found ?? (members.last?.id ?? -1) + 1
             if self.member(host) == nil {

@@ -26,7 +26,7 @@ extension Configuration {
     /// HOST:PORT of a shard's members, for other hosts.
     package func linkAddresses(ofShard id: Int) -> [String] {
         guard let own = try? ofShard(id) else { return [] }
-        return own.members.filter { $0.role != .witness }.map { "\($0.address):\(linkPort(of: $0, in: own))" }
+        return own.members.filter { $0.role != .witness }.map { IPAddress.join($0.address, linkPort(of: $0, in: own)) }
     }
 
     /// Whether the host could run every shard without a TCP port that a host on its machine could need, too.

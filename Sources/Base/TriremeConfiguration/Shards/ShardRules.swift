@@ -74,8 +74,8 @@ struct ShardRules {
         if let admin = host.adminAddress.flatMap(HostPort.init) {
             try ports.claim(
                 "TCP port \(admin.port)",
-                at: admin.address == 0 || admin.address >> 24 == 127 && !host.address.hasPrefix("127.")
-                    ? host.address : IPv4.description(admin.address), for: "adminAddress of member \(host.id)")
+                at: admin.address.isAny || admin.address.isLoopback && !IPAddress.isLoopback(host.address)
+                    ? host.address : admin.address.description, for: "adminAddress of member \(host.id)")
         }
         for (place, disk) in host.disks.enumerated() {
             guard disk.hasPrefix("/"), !disk.utf8.contains(0) else {

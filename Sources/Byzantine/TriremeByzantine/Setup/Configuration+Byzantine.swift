@@ -39,12 +39,13 @@ extension Configuration {
         (taken.allowMemoryFileSystem, taken.feeds.eventBytes) = (allowMemoryFileSystem, feeds.eventBytes)
         taken.timeouts.suspicionMinMilliseconds = timeouts.suspicionMinMilliseconds
         (taken.refuseAfterMilliseconds, taken.acceptsLossyRestore) = (refuseAfterMilliseconds, acceptsLossyRestore)
+        taken.dscp = dscp
         // These say what it does anyway.
         (taken.dissemination, taken.encryption) = (dissemination, encryption == .require ? .require : nil)
         var name = Self.firstDifference(self, taken)
         for member in members where name == nil {
             var plain = Member(id: member.id, address: member.address, site: member.site)
-            plain.publicKey = member.publicKey
+            (plain.publicKey, plain.bindAddress) = (member.publicKey, member.bindAddress)
             name = Self.firstDifference(member, plain).map { "\($0) of member \(member.id)" }
         }
         guard let name else { return }

@@ -108,8 +108,10 @@ struct MemberSetup: Sendable {
                 "group.port is \(configuration.group.port), and \(ports) ports from it are used: give \(highest) at most"
             )
         }
-        let addresses = [low, high].compactMap { IPv4.parse(configuration.members[$0].address) }
-        guard addresses.count == 2, let group = IPv4.parse(configuration.group.address) else { return nil }
+        let addresses = [low, high].compactMap { IPAddress(configuration.members[$0].address) }
+        guard addresses.count == 2, let group = configuration.group.firstAddress(v6: configuration.prefersV6) else {
+            return nil
+        }
         let cluster = DatagramCluster(low: configuration.clusterID.low, high: configuration.clusterID.high)
         var options = UDPNetworkOptions(
             origin: DatagramOrigin(
@@ -117,6 +119,8 @@ struct MemberSetup: Sendable {
             members: addresses.enumerated().map { UDPNetworkOptions.Member(id: ReplicaID($0), address: $1) },
             interface: configuration.interface(of: settings.me).name, multicastAddress: group,
             port: configuration.group.port + UInt16(Configuration.portsOfPair * pair))
+        options.bindAddress = configuration.members[settings.me].bindAddress.flatMap { IPAddress($0) }
+        options.dscp = UInt8(configuration.dscp)
         (options.unicastOnly, options.joinedLanes, options.controlBuffers) = (true, 0, 8)
         (options.mtuBytes, options.keys) = (configuration.mtu, KeyFile([secret]).ring(isRequired: true))
         return options

@@ -4,10 +4,10 @@
 public struct SeatChange: Equatable, Sendable {
     public var member: ReplicaID
     /// Where the others reach it from now on; 0: where they do so far.
-    public var address: UInt32
+    public var address: IPAddress
     /// Whether its data directory goes on: the member moves, and is not replaced.
     public var keepsData: Bool
-    public init(_ member: ReplicaID, address: UInt32 = 0, keepsData: Bool = false) {
+    public init(_ member: ReplicaID, address: IPAddress = 0, keepsData: Bool = false) {
         self.member = member
         self.address = address
         self.keepsData = keepsData

@@ -9,12 +9,10 @@ public enum MemberRequest: Equatable, Sendable {
         w.put(epoch)
         switch self {
         case .seat(let change):
-            w.put(change.member.rawValue)
-            w.put(change.address)
+            Self.put(change.member, at: change.address, into: &w)
             w.put(UInt8(change.keepsData ? 1 : 0))
         case .shape(let change):
-            w.put(change.member.rawValue)
-            w.put(change.address)
+            Self.put(change.member, at: change.address, into: &w)
             w.put(change.action.rawValue)
             w.put(change.role.rawValue)
             w.put(change.acceptors.bits)
@@ -22,10 +20,21 @@ public enum MemberRequest: Equatable, Sendable {
         }
     }
 
-    static func decode(_ bytes: UnsafeRawBufferPointer, epoch: UInt32) -> Self? {
+    /// With this bit in the member's byte, the address has 16 bytes instead of 4.
+    private static var wideBit: UInt8 { 0x80 }
+
+    private static func put(_ member: ReplicaID, at address: IPAddress, into w: inout WireWriter) {
+        w.put(member.rawValue | (address.isV6 ? wideBit : 0))
+        w.put(address, isWide: address.isV6)
+    }
+
+    package static func decode(_ bytes: UnsafeRawBufferPointer, epoch: UInt32) -> Self? {
         var r = WireReader(bytes)
         guard r.take() == epoch else { return nil }
-        let (member, address, kind): (ReplicaID, UInt32, UInt8) = (r.takeReplica(), r.take(), r.take())
+        let first: UInt8 = r.take()
+        guard first & ~wideBit < Limits.members else { return nil }
+        let (member, address) = (ReplicaID(first & ~wideBit), r.takeAddress(isWide: first & wideBit != 0))
+        let kind: UInt8 = r.take()
         if r.isComplete { return .seat(SeatChange(member, address: address, keepsData: kind != 0)) }
         guard let action = ShapeChange.Action(rawValue: kind), let role = SeatRole(rawValue: r.take()) else {
             return nil

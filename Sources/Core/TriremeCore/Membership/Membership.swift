@@ -4,10 +4,10 @@
 public struct Seat: BitwiseCopyable, Hashable, Sendable {
     /// The lowest start that speaks for the member. Earlier ones, and machines that had its number before, are refused ◆.
     public var since = Generation.zero
-    /// The IPv4 address at which the others reach it; 0: the one in the cluster's file.
-    public var address: UInt32 = 0
+    /// The address at which the others reach it; 0: the one in the cluster's file.
+    public var address: IPAddress = 0
     public var arrival: SeatArrival = SeatArrival()
-    public init(since: Generation = .zero, address: UInt32 = 0) {
+    public init(since: Generation = .zero, address: IPAddress = 0) {
         self.since = since
         self.address = address
     }
@@ -26,6 +26,8 @@ public struct Membership: Sendable {
         self.epoch = epoch
         self.slot = slot
     }
+
+    var hasIPv6: Bool { (0..<Limits.members).contains { seats[$0].address.isV6 } }
 
     public func shape(founders: Int) -> Shape { shape ?? Shape(founders: founders) }
 
@@ -59,10 +61,7 @@ extension Membership: Equatable, CustomStringConvertible {
 
 extension Seat {
     /// As people write it; `nil` where the cluster's file says it.
-    public var addressText: String? {
-        address == 0
-            ? nil : "\(address >> 24).\(address >> 16 & 255).\(address >> 8 & 255).\(address & 255)"
-    }
+    public var addressText: String? { address == 0 ? nil : "\(address)" }
 }
 
 /// What follows the number of founders.
@@ -73,6 +72,9 @@ private enum Form: UInt8 {
     case shaped = 1
     /// The same, and each seat ends with its ``SeatArrival``.
     case withArrivals = 2
+
+    /// With this bit in the form's byte, each address has 16 bytes instead of 4.
+    static let wideBit: UInt8 = 0x80
 
     init(_ membership: @_addressable Membership) {
         let hasArrivals = (0..<Limits.members).contains { membership.seats[$0].arrival.wasAdded }
@@ -92,7 +94,8 @@ extension WireWriter {
     /// Bytes of the members of an epoch, in messages and records.
     public static func bytes(of membership: @_addressable Membership, members founders: Int) -> Int {
         let shape = membership.shape.map { 2 + 2 * Shape.setCount + $0.quorums.count } ?? 0
-        return 6 + (Form(membership) == .withArrivals ? 14 : 12) * membership.width(founders: founders) + shape
+        let seat: Int = (Form(membership) == .withArrivals ? 14 : 12) + (membership.hasIPv6 ? 12 : 0)
+        return 6 + seat * membership.width(founders: founders) + shape
     }
 
     /// Writes all but the slot.
@@ -102,11 +105,12 @@ extension WireWriter {
         let width = membership.width(founders: founders)
         put(membership.epoch)
         put(UInt8(founders))
-        put(form.rawValue)
+        let isWide: Bool = membership.hasIPv6
+        put(form.rawValue | (isWide ? Form.wideBit : 0))
         if membership.shape != nil { put(UInt8(width)) }
         for member in 0..<width {
             put(membership.seats[member].since.rawValue)
-            put(membership.seats[member].address)
+            put(membership.seats[member].address, isWide: isWide)
             if form == .withArrivals { put(membership.seats[member].arrival.rawValue) }
         }
         guard let shape = membership.shape else { return }
@@ -130,14 +134,15 @@ extension WireReader {
     public mutating func takeMembershipAndFounders(slot: UInt64 = 0) -> (membership: Membership, founders: Int) {
         var membership = Membership(epoch: take(), slot: slot)
         let founders = Int(take(UInt8.self))
-        let form = Form(rawValue: take())
+        let formByte: UInt8 = take()
+        let (form, isWide) = (Form(rawValue: formByte & ~Form.wideBit), formByte & Form.wideBit != 0)
         let width = form != .founding ? Int(take(UInt8.self)) : founders
         guard form != nil, width <= Limits.members else {
             fail()
             return (membership, founders)
         }
         for member in 0..<width {
-            membership.seats[member] = Seat(since: Generation(rawValue: take()), address: take())
+            membership.seats[member] = Seat(since: Generation(rawValue: take()), address: takeAddress(isWide: isWide))
             if form == .withArrivals { membership.seats[member].arrival.rawValue = take() }
         }
         if form != .founding { membership.shape = takeShape() }

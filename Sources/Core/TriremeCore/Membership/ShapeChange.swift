@@ -30,17 +30,17 @@ public struct ShapeChange: Equatable, Sendable {
     public internal(set) var member: ReplicaID
     public internal(set) var role: SeatRole
     /// Where the member is reached; 0: where it was so far. A vacant seat keeps it, so that the removed machine can be told.
-    public internal(set) var address: UInt32
+    public internal(set) var address: IPAddress
     /// Of the acceptors after the change. `nil`: the present ones, or majorities where the acceptors change.
     public internal(set) var quorums: QuorumCode?
     /// The acceptors before the change. It was checked for them, and its rules number them.
     public internal(set) var acceptors: MemberSet
 
-    public static func add(_ member: ReplicaID, as role: SeatRole, at address: UInt32, to shape: Shape) -> Self {
+    public static func add(_ member: ReplicaID, as role: SeatRole, at address: IPAddress, to shape: Shape) -> Self {
         Self(action: .add, member: member, role: role, address: address, quorums: nil, acceptors: shape.acceptors)
     }
     public static func assign(
-        _ role: SeatRole, to member: ReplicaID, at address: UInt32 = 0, quorums: QuorumCode? = nil, in shape: Shape
+        _ role: SeatRole, to member: ReplicaID, at address: IPAddress = 0, quorums: QuorumCode? = nil, in shape: Shape
     ) -> Self {
         Self(
             action: .assign, member: member, role: role, address: address, quorums: quorums, acceptors: shape.acceptors)

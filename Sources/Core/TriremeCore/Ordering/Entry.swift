@@ -2,7 +2,7 @@
 
 /// What a slot decides: a cut, nothing, a configuration, which says what the cluster speaks and executes from then on, or its members.
 ///
-/// Every kind is stored in the room of one cut, so that no entry is larger. Only this file knows how the other kinds use it.
+/// Every kind is stored in the room of one cut, but for the upper words of IPv6 addresses. Only this file knows how the other kinds use it.
 public struct Entry: Equatable, Sendable {
     public enum Kind: UInt8, Sendable {
         case nothing = 0
@@ -14,6 +14,13 @@ public struct Entry: Equatable, Sendable {
     public private(set) var kind: Kind
     /// The same as ``cut`` without its check, which may copy 400 bytes. The core reads it for each slot, right after testing the kind.
     private(set) var storage: Cut
+    /// Of members: three words for each seat, which are zeros for an IPv4 address.
+    private var upperWords: InlineArray<45, UInt32> = InlineArray(repeating: 0)
+
+    public static func == (a: @_addressable Entry, b: @_addressable Entry) -> Bool {
+        guard a.kind == b.kind, a.storage == b.storage else { return false }
+        return a.kind != .members || a.upperWords.indices.allSatisfy { a.upperWords[$0] == b.upperWords[$0] }
+    }
 
     public init(_ cut: Cut) {
         kind = .cut
@@ -33,7 +40,10 @@ public struct Entry: Equatable, Sendable {
         for member in 0..<Limits.members {
             let seat = membership.seats[member]
             storage[member] = Position(
-                seat.since, UInt64(seat.arrival.rawValue) << 48 | UInt64(seat.address), digest: 0)
+                seat.since, UInt64(seat.arrival.rawValue) << 48 | UInt64(seat.address.low), digest: 0)
+            upperWords[3 * member] = seat.address.middle
+            upperWords[3 * member + 1] = UInt32(truncatingIfNeeded: seat.address.high)
+            upperWords[3 * member + 2] = UInt32(seat.address.high >> 32)
         }
         guard let shape = membership.shape else { return }
         for place in 0..<Shape.setCount { storage[place].sequence |= UInt64(shape[set: place].bits) << 32 }
@@ -64,8 +74,10 @@ public struct Entry: Equatable, Sendable {
     public func membership(at slot: UInt64) -> Membership {
         var membership = Membership(epoch: membersEpoch, slot: slot)
         for member in 0..<Limits.members {
-            membership.seats[member] = Seat(
-                since: storage[member].generation, address: UInt32(truncatingIfNeeded: storage[member].sequence))
+            let address = IPAddress(
+                high: UInt64(upperWords[3 * member + 2]) << 32 | UInt64(upperWords[3 * member + 1]),
+                middle: upperWords[3 * member], low: UInt32(truncatingIfNeeded: storage[member].sequence))
+            membership.seats[member] = Seat(since: storage[member].generation, address: address)
             membership.seats[member].arrival.rawValue = UInt16(storage[member].sequence >> 48)
         }
         var shape = Shape(founders: 0)
@@ -109,6 +121,11 @@ public struct Entry: Equatable, Sendable {
             mix(storage[lane].generation.rawValue)
             mix(storage[lane].sequence)
             mix(storage[lane].digest)
+        }
+        if kind == .members {
+            for place in upperWords.indices where upperWords[place] != 0 {
+                mix(UInt64(place) << 32 | UInt64(upperWords[place]))
+            }
         }
         mix(0)
         return h >> 2

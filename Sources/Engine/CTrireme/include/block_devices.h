@@ -20,9 +20,6 @@ typedef struct trm_block_device {
 /// -EBUSY where it is mounted, swap, part of another device or claimed by a process, and -EROFS where it is read-only.
 int trm_block_device_open(const char *path, bool writes, trm_block_device *out);
 
-/// Whether the kernel says that the device, or the disk of the partition, has poll queues.
-bool trm_block_device_has_poll_queues(int descriptor);
-
 TRM_ASSUME_NONNULL_END
 
 #endif

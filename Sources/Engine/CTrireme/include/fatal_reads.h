@@ -13,7 +13,7 @@ typedef struct {
 } trm_read;
 
 /// Where the calling thread notes the read that it is in. `bytes` is NULL outside of one. Returns NULL without memory.
-/// The first call installs handlers for the signals of a crash. They pass each signal on to the handlers before them.
+/// The first call installs handlers for the signals of a crash. The handlers before them decide whether a fault is one.
 trm_read *trm_reads_note(void);
 /// The read in which a thread has crashed, or no bytes. That thread waits up to a second for a call of this, and then 250 ms more.
 trm_read trm_reads_fatal(void);

@@ -1,5 +1,5 @@
-// UDP over IPv4: sockets for multicast and unicast, set up completely or refused with one sentence.
-// Addresses are in host byte order, so that "the group of lane i" is group + i. Any thread.
+// UDP over IPv4 or IPv6: sockets for multicast and unicast, set up completely or refused with one sentence.
+// Any thread.
 #ifndef TRM_NET_H
 #define TRM_NET_H
 
@@ -7,34 +7,32 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "address.h"
 #include "annotations.h"
 
 TRM_ASSUME_NONNULL_BEGIN
 
-#define TRM_IPV4_TEXT_BYTES 16u
+#define TRM_ADDRESS_TEXT_BYTES 46u
 
-/// Reads a dotted address. Returns false for anything else.
-bool trm_ipv4_parse(const char *text, uint32_t *address);
+/// Reads an IPv4 or IPv6 address. Returns false for anything else.
+bool trm_address_parse(const char *text, trm_address *address);
 
-/// Writes a dotted address; `text` has room for TRM_IPV4_TEXT_BYTES.
-void trm_ipv4_format(uint32_t address, char *text);
-
-/// True for 224.0.0.0/4.
-static inline bool trm_ipv4_is_multicast(uint32_t address) { return (address >> 28) == 14; }
+/// `text` has room for TRM_ADDRESS_TEXT_BYTES.
+void trm_address_format(trm_address address, char *text);
 
 typedef struct trm_interface {
     char name[16];
     uint32_t index;
-    uint32_t address;      ///< its first IPv4 address
-    uint32_t netmask;
-    uint32_t mtu_bytes;    ///< payload of one unfragmented datagram is this minus 28, at most 65507
+    trm_address address;   ///< its first IPv4 address, or else its first IPv6 address that is not link-local
+    uint32_t mtu_bytes;    ///< payload of one unfragmented datagram is this minus 28 (IPv6: 48), at most 65507
     bool up;
     bool loopback;
     bool multicast;        ///< the flag; Linux's `lo` does not have it and multicasts nevertheless
+    bool routed;           ///< of a route: it leads through a router
     uint32_t megabits;     ///< what its link carries each second, in 10^6 bits; 0 where the driver does not say
 } trm_interface;
 
-/// Describes the interface with this name, or the one that holds this dotted address. Returns 0, or
+/// Describes the interface with this name, or the one that holds this address. Returns 0, or
 /// -errno and one sentence that names the interfaces there are.
 int trm_interface_find(const char *name_or_address, trm_interface *out, char *message,
                        size_t message_capacity);
@@ -44,24 +42,26 @@ int trm_interface_mtu(int descriptor, const char *name);
 
 /// Describes the interface through which the kernel routes from `source` to `destination`, without its address. `mtu_bytes` is the
 /// route's where that is smaller, also if a router has reported it. `loopback` says that the destination is this host. Returns 0 or -errno.
-int trm_route_find(uint32_t source, uint32_t destination, trm_interface *out);
+int trm_route_find(trm_address source, trm_address destination, trm_interface *out);
 
 /// Moves the calling thread, and those that it starts afterwards, into the network namespace at this
 /// path, such as /run/netns/NAME. Returns 0, or -errno and one sentence.
 int trm_network_namespace_enter(const char *path, char *message, size_t message_capacity);
 
 typedef struct trm_udp_options {
-    uint32_t bind_address;            ///< 0: any
+    bool ipv6;                        ///< the family of all its addresses
+    trm_address bind_address;         ///< zeros: any
     uint16_t bind_port;               ///< 0: the kernel chooses (or none, if only `connect_port` is set)
-    uint32_t connect_address;         ///< the only destination, where `connect_port` is not 0
+    trm_address connect_address;      ///< the only destination, where `connect_port` is not 0
     uint16_t connect_port;
     bool reuse_address;               ///< needed by several receivers of a group on one machine
     uint32_t interface_index;         ///< joins and multicast sends use only this one; 0: the routing table's
-    uint32_t interface_address;       ///< source address of multicast
-    const uint32_t *TRM_NULLABLE groups;  ///< groups to join on that interface
+    trm_address interface_address;    ///< source address of IPv4 multicast
+    const trm_address *TRM_NULLABLE groups;  ///< groups to join on that interface
     uint32_t group_count;
     bool loop;                        ///< receivers on this machine get what it multicasts
     uint8_t ttl;                      ///< of multicast; 0 means 1
+    uint8_t dscp;                     ///< the class of service of what it sends, 0 to 63
     uint16_t segment_bytes;           ///< GSO: long sends are cut into datagrams of this payload; 0: off
     bool gro;                         ///< GRO: datagrams of one flow may arrive joined
     bool arrival_times;               ///< SO_TIMESTAMPNS: each datagram carries the time at which it came
@@ -94,7 +94,10 @@ int trm_udp_rejoin(int descriptor, const trm_udp_options *options, uint32_t form
                    size_t message_capacity);
 
 /// Leaves a group that the socket has joined on that interface, if it has.
-void trm_udp_leave(int descriptor, uint32_t group, uint32_t interface_index);
+void trm_udp_leave(int descriptor, trm_address group, uint32_t interface_index);
+
+/// Sets the class of service of what an open socket sends. Returns 0 or -errno.
+int trm_udp_classify(int descriptor, bool ipv6, uint8_t dscp);
 
 /// Changes `segment_bytes` of an open socket; 0: what is sent is one datagram. Returns 0 or -errno.
 int trm_udp_cut(int descriptor, uint16_t segment_bytes);

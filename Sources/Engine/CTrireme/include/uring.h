@@ -18,6 +18,7 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 
+#include "address.h"
 #include "annotations.h"
 
 TRM_ASSUME_NONNULL_BEGIN
@@ -39,12 +40,11 @@ typedef struct trm_ring_options {
     bool writev_fixed;         ///< use WRITEV_FIXED (6.15) where the kernel has it
     bool restricted;           ///< let the kernel refuse every operation that the shim does not use
     uint32_t io;               ///< TRM_IO_AUTOMATIC, TRM_IO_URING or TRM_IO_THREADS
-    bool polled;               ///< IOPOLL: only for direct reads and writes of a device with poll queues. Needs TRM_IO_URING
 } trm_ring_options;
 
 /// The options that Trireme means: everything that the kernel has.
 static inline trm_ring_options trm_ring_default_options(uint32_t entries) {
-    trm_ring_options options = {entries, 0, true, true, true, true, TRM_IO_AUTOMATIC, false};
+    trm_ring_options options = {entries, 0, true, true, true, true, TRM_IO_AUTOMATIC};
     return options;
 }
 
@@ -131,6 +131,10 @@ int trm_ring_write(trm_ring *ring, unsigned file, const struct iovec *pieces, un
 int trm_ring_read(trm_ring *ring, unsigned file, void *to, uint32_t length, uint64_t offset,
                   uint64_t token);
 
+/// Hands the write or read that was filled in last to a thread of the kernel, which may wait for the device. That is for one
+/// that has ended with EAGAIN.
+void trm_ring_let_wait(trm_ring *ring);
+
 /// Flushes a file, with `data_only` as fdatasync does. Not ordered after writes in flight.
 int trm_ring_fsync(trm_ring *ring, unsigned file, bool data_only, uint64_t token);
 
@@ -170,10 +174,6 @@ int trm_ring_submit(trm_ring *ring);
 /// system call when there is nothing to do. Negative: wait without limit. Returns how many
 /// submissions were taken, or -errno; passing of the time and a signal are no errors.
 int trm_ring_submit_and_wait(trm_ring *ring, unsigned wait_for, int64_t timeout_nanoseconds);
-
-/// For a polled ring: submits, and asks the device once for completions. One system call, which never sleeps. Returns how
-/// many submissions were taken, or -errno.
-int trm_ring_poll_device(trm_ring *ring);
 
 typedef struct trm_completion {
     uint64_t token;
@@ -224,11 +224,17 @@ void trm_buffers_publish(trm_buffers *buffers);
 #define TRM_RECEIVE_SOURCE 1u      ///< the sender's address
 #define TRM_RECEIVE_SEGMENTS 2u    ///< the GRO segment size (a socket with `gro` set)
 #define TRM_RECEIVE_TIME 4u        ///< when it came (a socket with `arrival_times` set)
+#define TRM_RECEIVE_IPV6 8u        ///< with TRM_RECEIVE_SOURCE: the socket is one of IPv6
+
+/// Room for the sender's address.
+static inline size_t trm_receive_name_bytes(uint32_t shape) {
+    return !(shape & TRM_RECEIVE_SOURCE) ? 0u : (shape & TRM_RECEIVE_IPV6) ? 32u : 16u;
+}
 
 /// Bytes in a buffer before the payload. A buffer at a page boundary minus this many has its
 /// payload page-aligned. The kernel puts a header of 16 bytes, then room for address and control.
 static inline size_t trm_receive_prefix_bytes(uint32_t shape) {
-    return 16 + ((shape & TRM_RECEIVE_SOURCE) ? 16u : 0u) + ((shape & TRM_RECEIVE_SEGMENTS) ? 24u : 0u) +
+    return 16 + trm_receive_name_bytes(shape) + ((shape & TRM_RECEIVE_SEGMENTS) ? 24u : 0u) +
            ((shape & TRM_RECEIVE_TIME) ? 32u : 0u);
 }
 
@@ -236,7 +242,7 @@ typedef struct trm_received {
     void *TRM_NULLABLE payload;
     uint32_t payload_bytes;
     uint32_t segment_bytes;       ///< 0, or the payload is datagrams of this size, the last perhaps shorter
-    uint32_t source_address;      ///< host byte order; 0 when not asked for
+    trm_address source_address;   ///< zeros when not asked for
     uint16_t source_port;         ///< host byte order
     uint64_t arrival_nanoseconds; ///< since 1970, when the kernel took it from the device; 0 when not asked for
     bool truncated;               ///< the datagram was longer than the buffer: drop it

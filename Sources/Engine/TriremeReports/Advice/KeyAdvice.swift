@@ -55,6 +55,10 @@ public enum KeyAdvice {
         case .lacking:
             return
                 "wrong key: replica \(member) encrypts with secret \(trouble.secret), which this replica lacks, so its datagrams are dropped. \(remedy)"
+        case .translated:
+            return
+                "NAT: replica \(member) encrypts its datagrams for another address than they come from, so they are dropped. "
+                + "In its cluster file, set its address to the one that the others use, and bindAddress to that of its interface"
         case .plaintext:
             return
                 "no key: replica \(member) sends plaintext, which this replica refuses. Give it the cluster's key file. "

@@ -8,8 +8,8 @@ public enum StrangerAdvice {
         let member = network.members.first { $0.id == stranger.member }
         guard member?.address != stranger.address else { return nil }
         let isMe = stranger.member == network.origin.me
-        let source = Sockets.text(stranger.address)
-        let home = member.map { Sockets.text($0.address) } ?? "another address"
+        let source = stranger.address.description
+        let home = member.map { $0.address.description } ?? "another address"
         let found =
             "\(source) sends datagrams as replica \(stranger.member), which is "
             + (isMe ? "this one, at \(home)" : "at \(home)") + "; they are dropped. "

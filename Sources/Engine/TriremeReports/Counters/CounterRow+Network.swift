@@ -117,7 +117,7 @@ extension CounterRow {
     static let strangers: [CounterRow] = [
         CounterRow(
             "strangerAddress",
-            "IPv4 address, as a number, of the last unknown sender: one that used a member's ID at another address.",
+            "IPv4 address, as a number, of the last unknown sender: one that used a member's ID at another address. For IPv6: 2^32 plus its last 32 bits.",
             .gauge
         ) {
             $0.strangerAddress

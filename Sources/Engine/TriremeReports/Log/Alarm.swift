@@ -70,6 +70,9 @@ public enum Alarm: Hashable, Sendable {
         case .slow(.smallMTU):
             return
                 "network: packets are shorter than the interface allows, since a route or a path has a smaller MTU; pathMtuBytes has their size"
+        case .slow(.unroutedMulticast):
+            return
+                "network: members in another subnet get copies by unicast, since multicast does not cross the router; raise group.ttl at all members and turn multicast routing on, or set dissemination to unicast"
         case .awaited(let member):
             return
                 "catch-up: writes are slowed, so that the logs last until \(Self.name(member, report)) has caught up; raise log.segments to avoid that next time"

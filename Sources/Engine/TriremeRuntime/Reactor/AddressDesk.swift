@@ -42,8 +42,8 @@ public final class AddressDesk: Sendable {
     private struct State {
         var told = [[UInt8]](repeating: [], count: Limits.members)
         /// Where each member was reached when it said that.
-        var addresses = InlineArray<16, UInt32>(repeating: 0)
-        var sought: [(member: ReplicaID, address: UInt32)] = []
+        var addresses = InlineArray<16, IPAddress>(repeating: 0)
+        var sought: [(member: ReplicaID, address: IPAddress)] = []
         var tellAt: UInt64 = 0
         var own: [UInt8]?
     }
@@ -70,18 +70,18 @@ public final class AddressDesk: Sendable {
     }
 
     /// What the machine at `address` has said.
-    public func introduction(of member: Int, at address: UInt32) -> Introduction {
+    public func introduction(of member: Int, at address: IPAddress) -> Introduction {
         Introduction(state.withLock { $0.addresses[member] == address ? $0.told[member] : [] })
     }
     /// Has the reactor try a silent member at this address, too.
-    public func seek(_ member: Int, at address: UInt32) {
+    public func seek(_ member: Int, at address: IPAddress) {
         state.withLock { $0.sought.append((ReplicaID(member), address)) }
     }
 
     /// The reactor's thread.
     func exchange(_ network: inout UDPNetwork, mayTell: Bool, now: UInt64) {
         let told = network.introductions
-        var addresses = InlineArray<16, UInt32>(repeating: 0)
+        var addresses = InlineArray<16, IPAddress>(repeating: 0)
         for member in told.indices { addresses[member] = network.address(of: ReplicaID(member)) }
         let (sought, due) = state.withLock { state in
             // A member that has just started needs the addresses before its clients do.

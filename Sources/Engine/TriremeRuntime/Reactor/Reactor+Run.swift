@@ -39,7 +39,7 @@ extension Reactor {
             let isIdle =
                 !hadCompletions && !hadReads && !turn.hasSealed
                 && shard.engine.tally.counters.executedBatches == executed
-            idleSince = isIdle && !shard.engine.log.device.needsPolling ? turn.begin : nil
+            idleSince = isIdle ? turn.begin : nil
             if turn.hasSealed { idling.noteWork() }
             // What left in the middle of the turn is over by now, and no reason to wake up.
             var (completed, needTurn) = ground.takeCompletions(for: &shard)
@@ -68,10 +68,6 @@ extension Reactor {
     private func rest<Device: ReactorDevice & ~Copyable>(
         _ shard: inout Shard<Device>, on ground: borrowing ReactorRing, until due: UInt64, _ idling: inout Idling
     ) throws(RuntimeError) -> Bool {
-        guard !shard.engine.log.device.needsPolling else {
-            try pollDisk(&shard, on: ground, until: due)
-            return false
-        }
         // The turn has taken time. Counted from its beginning, the sleep would end too late.
         let start = trm_monotonic_nanoseconds()
         let rest = idling.rest(
@@ -104,22 +100,6 @@ extension Reactor {
                 shard.count(pollNanoseconds: min(trm_monotonic_nanoseconds() - start, shard.card.nanoseconds))
             }
             return sleeps
-        }
-    }
-
-    /// Looks for work until `due`, because no interrupt announces the completions of a polled disk.
-    private func pollDisk<Device: ReactorDevice & ~Copyable>(
-        _ shard: inout Shard<Device>, on ground: borrowing ReactorRing, until due: UInt64
-    ) throws(RuntimeError) {
-        var last = trm_monotonic_nanoseconds()
-        while true {
-            let hasWork = try look(at: shard, on: ground)
-            shard.count(systemCalls: 1)
-            if shard.engine.log.device.poll() || hasWork || last >= due { return }
-            sched_yield()
-            shard.count(systemCalls: 1)
-            let now = trm_monotonic_nanoseconds()
-            shard.count(pollNanoseconds: now - exchange(&last, with: now))
         }
     }
 

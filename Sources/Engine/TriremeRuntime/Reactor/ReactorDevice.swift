@@ -6,10 +6,6 @@ public protocol ReactorDevice: StorageDevice, ~Copyable {
     mutating func complete(token: UInt64, result: Int32)
     /// Waits until nothing is in flight, for so long at most. Returns whether nothing is.
     @discardableResult mutating func drain(nanoseconds: UInt64) -> Bool
-    /// Whether operations are in flight whose completions only ``poll()`` finds.
-    var needsPolling: Bool { get }
-    /// Asks the disk once for completions. Returns whether it had any.
-    mutating func poll() -> Bool
     /// The replica has ended in order, and nothing is in flight.
     ///
     /// - Parameter end: the time of the monotonic clock until which it may wait for a disk.
@@ -28,8 +24,6 @@ extension MemoryDevice: ReactorDevice {
     /// It completes by itself; nothing comes from the ring.
     public mutating func complete(token: UInt64, result: Int32) {}
     public mutating func drain(nanoseconds: UInt64) -> Bool { true }
-    public var needsPolling: Bool { false }
-    public mutating func poll() -> Bool { false }
     public mutating func noteEnd(until end: UInt64) {}
     public mutating func slowDown(by factor: UInt64) {}
     public var heldUntil: UInt64 { .max }

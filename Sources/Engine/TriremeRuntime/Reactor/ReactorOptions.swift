@@ -17,8 +17,6 @@ public struct ReactorOptions: Sendable {
     public var dataDirectory: String
     /// The raw device that holds the log's segments; nil: files in the data directory.
     public var logDevice: String?
-    /// Whether to poll that device's completions.
-    public var pollsLogDevice: Bool = false
     /// The operator's word that this identity is new.
     public var format: Bool
     /// The operator's word that this member has run before and lost its data: it begins anew, and its votes count once the others have

@@ -29,6 +29,7 @@ struct Reporter {
         engine.report(unicastMembers: engine.network.unicastMembers, into: &report)
         if engine.network.isOffloadRefused { report.slowModes |= SlowMode.noOffload.rawValue }
         if engine.network.isMTUReduced { report.slowModes |= SlowMode.smallMTU.rawValue }
+        if engine.network.isMulticastUnrouted { report.slowModes |= SlowMode.unroutedMulticast.rawValue }
         var connected = MemberSet()
         for member in engine.core.membership.all
         where report.members[member.index].isHeard && !report.members[member.index].isDeaf { connected.insert(member) }

@@ -25,7 +25,6 @@ final class ShardOpener {
     private let options: ReactorOptions
     private let ring: OpaquePointer
     private let pool: BufferPool
-    private let memory: UnsafeMutableRawBufferPointer
     private let logMemory: UnsafeMutableRawBufferPointer
     let neighbours: Neighbours
     // The shard takes these over.
@@ -44,7 +43,6 @@ final class ShardOpener {
             prefaults: options.engine.core.prefaults,
             region: UnsafeMutableRawBufferPointer(start: region.base, count: bufferBytes),
             release: { _ in extendLifetime(region) })
-        memory = UnsafeMutableRawBufferPointer(start: region.base, count: region.bytes)
         logMemory = UnsafeMutableRawBufferPointer(
             start: region.base + bufferBytes, count: Self.memoryBytes(options) - bufferBytes)
         neighbours = reactor.makeNeighbours(pool, reactor.waker)
@@ -86,6 +84,7 @@ final class ShardOpener {
     ) throws(RuntimeError) -> Engine<Device, UDPNetwork> {
         let joiningEpoch = options.joins ? try chooseJoiningEpoch() : nil
         let network = try openNetwork(pool: pool)
+        if let warning = network.bufferWarning { options.tell(.warning(warning)) }
         var settings = options.engine
         // What all others together may have in flight must fit into this socket; members have equal ones (PROTOCOL §3.5).
         settings.unacknowledgedBatches = min(
@@ -197,9 +196,6 @@ final class ShardOpener {
         }
         device.attach(ring: ring, firstFile: Self.storageFiles)
         device.delay(byNanoseconds: options.diskDelayNanoseconds)
-        if options.pollsLogDevice, let refusal = device.beginPolling(beside: ring, region: memory) {
-            options.tell(.warning(refusal))
-        }
         return try Log.open(
             device, identity: options.identity, geometry: options.geometry, members: options.engine.core.members,
             quorums: options.engine.core.quorums, partitions: options.partitions, options: options.logOptions,

@@ -54,7 +54,7 @@ extension ReplicaReport {
         ),
         (
             "slowModes",
-            "One bit for each fallback that holds: 1 writes wait for a snapshot, 2 the kernel cuts no frames, 4 the MTU is lowered."
+            "One bit for each fallback that holds: 1 writes wait for a snapshot, 2 the kernel cuts no frames, 4 the MTU is lowered, 8 multicast does not cross a router."
         ),
         ("awaitedMembers", "One bit for each member for whose catch-up this replica slows its writes."),
         ("faultyLinks", "One bit for each member whose link loses this replica's packets at any pace."),
@@ -105,7 +105,7 @@ extension ReplicaReport {
         ("member0RequiresEncryption", "1 while the member is known to refuse plaintext."),
         (
             "member0KeyTrouble",
-            "0, or why the member's datagrams are refused: 1 its secret differs, 2 this replica lacks its secret, 3 it sends plaintext. Of this replica: 4 it has refused its key file."
+            "0, or why the member's datagrams are refused: 1 its secret differs, 2 this replica lacks its secret, 3 it sends plaintext, 5 NAT changes its address. Of this replica: 4 it has refused its key file."
         ),
         ("member0TroubledSecret", "Number of the secret that the member's key trouble concerns."),
         ("member0OffersCompression", "1 while the member offers compression: its setting is on or automatic."),

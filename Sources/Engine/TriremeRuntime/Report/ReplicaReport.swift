@@ -75,7 +75,7 @@ public struct ReplicaReport: Sendable, Equatable {
         /// Its seat names its present start.
         public var isSeated = false
         /// Where this replica reaches it; 0: its name has no address.
-        public var address: UInt32 = 0
+        public var address: IPAddress = 0
         /// It is heard, and has executed nothing of what is decided for seconds.
         public var isNotExecuting = false
         /// The last comparison with it showed a difference. Unlike `state`, this outlasts its restart.

@@ -6,4 +6,6 @@ public enum SlowMode: UInt64, CaseIterable, Sendable {
     case smallLog = 1
     case noOffload = 2
     case smallMTU = 4
+    /// Members in another subnet get copies by unicast.
+    case unroutedMulticast = 8
 }

@@ -9,13 +9,16 @@ public struct RingDevice: StorageDevice, ~Copyable {
     public static let tokenClass: UInt64 = 0x02
     /// Operations that may be under way: the writes, chunks and reads that a log allows itself.
     static let capacity = 64
+    /// A repetition may wait for the device, so one is usually enough.
+    private static let repeatsMaximum: UInt8 = 100
 
     private struct Operation {
         var isActive = false
         /// The submission ring was full; it is tried again.
         var isDeferred = false
         var isWrite = false
-        var isPolled = false
+        /// How often it has ended with EAGAIN.
+        var repeats: UInt8 = 0
         var file: UInt32 = 0
         var offset: UInt64 = 0
         var count: UInt32 = 0
@@ -45,9 +48,6 @@ public struct RingDevice: StorageDevice, ~Copyable {
     private var readyAt = InlineArray<64, UInt64>(repeating: 0)
     /// While the log starts.
     private var readAhead: ReadAheadRing?
-    /// Carries the operations on segments where the completions of a raw device are polled.
-    private var polled: PolledRing?
-    private var polledCount = 0
 
     public init(_ directory: consuming DataDirectory, io: UInt32 = UInt32(TRM_IO_AUTOMATIC)) {
         self.directory = directory
@@ -83,20 +83,6 @@ public struct RingDevice: StorageDevice, ~Copyable {
         completionCount > 0 && readyAt[firstCompletion] > 0 ? readyAt[firstCompletion] : .max
     }
 
-    // MARK: polling
-
-    package mutating func poll(through ring: PolledRing) { polled = ring }
-    /// Whether operations are in flight whose completions only ``poll()`` finds. The thread must not sleep then.
-    public var needsPolling: Bool { polledCount > 0 }
-    /// Asks the raw device once for completions. Returns whether it had any.
-    public mutating func poll() -> Bool {
-        guard let polled else { return false }
-        let before = polledCount
-        _ = trm_ring_poll_device(polled.ring)
-        while let completion = polled.next() { complete(token: completion.token, result: completion.result) }
-        return polledCount < before
-    }
-
     // MARK: asynchronous
 
     /// Moves an operation on a segment to its place on the raw device.
@@ -106,10 +92,6 @@ public struct RingDevice: StorageDevice, ~Copyable {
         precondition(within == bytes || !operations[slot].isWrite, "a write past the end of a segment")
         if !operations[slot].isWrite { operations[slot].count = UInt32(within) }
         operations[slot].offset += layout.firstByte(of: file)
-        guard polled != nil else { return }
-        operations[slot].file = 0
-        operations[slot].isPolled = true
-        polledCount += 1
     }
     private mutating func begin(_ file: StorageFile, _ offset: UInt64, _ token: UInt64) -> Int {
         precondition(freeCount > 0, "more operations in flight than a log allows itself")
@@ -147,7 +129,7 @@ public struct RingDevice: StorageDevice, ~Copyable {
     }
     private mutating func submit(_ slot: Int) {
         let operation = operations[slot]
-        guard let ring = operation.isPolled ? polled?.ring : ring else { preconditionFailure("no ring attached") }
+        guard let ring else { preconditionFailure("no ring attached") }
         let token = Self.tokenClass << 56 | UInt64(slot) << 48 | operation.token
         let result =
             operation.isWrite
@@ -157,8 +139,7 @@ public struct RingDevice: StorageDevice, ~Copyable {
                 token)
             : trm_ring_read(ring, operation.file, operation.memory!, operation.count, operation.offset, token)
         guard result != 0 else {
-            // The reactor's system call does not reach this ring. What the kernel leaves now goes with the next poll.
-            if operation.isPolled { _ = trm_ring_submit(ring) }
+            if operation.repeats > 0 { trm_ring_let_wait(ring) }
             return
         }
         if result == -EBUSY {
@@ -182,6 +163,11 @@ public struct RingDevice: StorageDevice, ~Copyable {
     public mutating func complete(token: UInt64, result: Int32) {
         let slot = Int(token >> 48 & 0xFF)
         precondition(token >> 56 == Self.tokenClass && slot < Self.capacity && operations[slot].isActive)
+        // A volume over several disks says so when one of their queues is full. Nothing has failed, and the same bytes go to the same place.
+        if result == -EAGAIN, operations[slot].repeats < Self.repeatsMaximum {
+            operations[slot].repeats += 1
+            return submit(slot)
+        }
         (completions + (firstCompletion + completionCount) % Self.capacity).initialize(
             to: StorageCompletion(token: operations[slot].token, result: Int(result)))
         let started = operations[slot].startedAt
@@ -190,7 +176,6 @@ public struct RingDevice: StorageDevice, ~Copyable {
             ? (delay > 0 ? trm_monotonic_nanoseconds() + delay : 0)
             : started + slowdown * (trm_monotonic_nanoseconds() - started)
         completionCount += 1
-        if operations[slot].isPolled { polledCount -= 1 }
         operations[slot].isActive = false
         free[freeCount] = UInt8(slot)
         freeCount += 1
@@ -204,9 +189,7 @@ public struct RingDevice: StorageDevice, ~Copyable {
         while freeCount + deferredCount < Self.capacity {
             let now = trm_monotonic_nanoseconds()
             guard now < end else { return false }
-            let waits = !needsPolling
-            if !waits { _ = poll() }
-            _ = trm_ring_submit_and_wait(ring, waits ? 1 : 0, Int64(end - now))
+            _ = trm_ring_submit_and_wait(ring, 1, Int64(end - now))
             while trm_ring_completions(ring, &completion, 1) == 1 {
                 if completion.token >> 56 == Self.tokenClass {
                     complete(token: completion.token, result: completion.result)

@@ -24,7 +24,7 @@ package final class DatagramEncryption {
     let isRequired: Bool
     private let ring: KeyRing
     private let origin: DatagramOrigin
-    private let address: UInt32
+    private let address: IPAddress
     @exclusivity(unchecked) private var others: UInt16
     private let firstCounter: UInt64
     private var version: Int = 0
@@ -42,7 +42,8 @@ package final class DatagramEncryption {
     ///   - address: from which this replica sends.
     ///   - members: bit i is set if replica i is a member.
     ///   - firstCounter: tests begin just before a key is used up.
-    package init(_ ring: KeyRing, origin: DatagramOrigin, address: UInt32, members: UInt16, firstCounter: UInt64 = 0) {
+    package init(_ ring: KeyRing, origin: DatagramOrigin, address: IPAddress, members: UInt16, firstCounter: UInt64 = 0)
+    {
         self.ring = ring
         self.origin = origin
         self.address = address
@@ -86,19 +87,21 @@ package final class DatagramEncryption {
     }
 
     /// Decrypts a member's message in place, or says why not.
-    func decrypt(_ message: EncryptedMessage) -> Refusal? {
+    func decrypt(_ message: EncryptedMessage, from source: IPAddress) -> Refusal? {
         guard let place = place(of: message.secret) else { return .unknownKey }
         guard message.recipients & Self.bit(origin.me) != 0 else { return .recipient }
-        return agreements[place].channel.decrypt(message, now: now)
+        return agreements[place].channel.decrypt(message, from: source, now: now)
     }
 
     /// Takes a decrypted greeting. Returns the answer, if it needs one.
-    func take(_ greeting: Greeting, in message: EncryptedMessage, isFromItsAddress: Bool) -> DueGreeting? {
+    func take(_ greeting: Greeting, in message: EncryptedMessage, from source: IPAddress, isFromItsAddress: Bool)
+        -> DueGreeting?
+    {
         let (member, place) = (message.sender, place(of: message.secret)!)
         let channel = agreements[place].channel
         let answer = DueGreeting(
             member: member, channel: channel, echo: Challenge(salt: message.salt, round: greeting.round))
-        let standing = channel.take(greeting, in: message, isFromItsAddress: isFromItsAddress, now: now)
+        let standing = channel.take(greeting, in: message, from: source, isFromItsAddress: isFromItsAddress, now: now)
         guard case .admitted(let isNew, let hasAdmittedUs) = standing else {
             guard !isFromItsAddress else { return answer }
             // It may be a recording from an address that is gone. Answers would wait for ARP there, and fill the member's socket.

@@ -62,7 +62,7 @@ package struct EncryptedMessage {
     var secret: UInt16 { Self.secret(of: view.bytes) }
     /// One bit for each member that may accept it.
     var recipients: UInt16 { view.bytes.word16(32) }
-    /// The sender's IPv4 address, in host byte order. Unlike that of the IP header, nobody else can change it.
+    /// The last word of the sender's address. Unlike the IP header, nobody else can change it. A whole IPv6 address goes into the key.
     var source: UInt32 { view.bytes.word32(36) }
     var salt: Salt { Salt(reading: view.bytes, at: 40) }
     var counter: UInt64 { view.bytes.word64(56) }
@@ -74,10 +74,10 @@ package struct EncryptedMessage {
     }
 
     /// Completes bytes 0 ..< 64, of which the common header is in place.
-    func address(secret: UInt16, recipients: UInt16, source: UInt32, salt: Salt, counter: UInt64) {
+    func address(secret: UInt16, recipients: UInt16, source: IPAddress, salt: Salt, counter: UInt64) {
         bytes.store(secret, at: 26)
         bytes.store(UInt32(recipients), at: 32)
-        bytes.store(source, at: 36)
+        bytes.store(source.low, at: 36)
         salt.write(to: bytes, at: 40)
         bytes.store(counter, at: 56)
     }

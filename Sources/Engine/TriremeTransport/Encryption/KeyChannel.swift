@@ -11,16 +11,21 @@ private struct StreamKey {
 
     init(_ secret: any SharedSecret) { key = secret.makeKey() }
 
-    mutating func derive(_ origin: DatagramOrigin, sender: ReplicaID, salt: Salt, counter: UInt64) {
+    mutating func derive(
+        _ origin: DatagramOrigin, sender: ReplicaID, at address: IPAddress, salt: Salt, counter: UInt64
+    ) {
         let stage = Self.stage(of: counter)
         // "datagram" sets these keys apart from other uses of the secret.
-        let purpose: InlineArray<5, UInt64> = [
+        let purpose: InlineArray<7, UInt64> = [
             UInt64(0x6D61_7267_6174_6164).littleEndian, origin.cluster.low.littleEndian,
             origin.cluster.high.littleEndian,
             (UInt64(origin.group) << 8 | UInt64(sender.rawValue)).littleEndian, stage.littleEndian,
+            address.high.littleEndian, UInt64(address.middle).littleEndian,
         ]
         withUnsafeBytes(of: (salt.low.littleEndian, salt.high.littleEndian)) { salt in
-            withUnsafeBytes(of: purpose) { key.derive(salt: salt, purpose: $0) }
+            withUnsafeBytes(of: purpose) {
+                key.derive(salt: salt, purpose: UnsafeRawBufferPointer(rebasing: $0.dropLast(address.isV6 ? 0 : 16)))
+            }
         }
         self.stage = stage
     }
@@ -33,6 +38,7 @@ private struct StreamKey {
 /// Another member's process whose messages are accepted.
 private final class Start {
     let salt: Salt
+    let address: IPAddress
     /// Of its challenge.
     var round: UInt64
     /// Otherwise it is a copy of the member, or the member has moved and this replica does not know that yet.
@@ -41,8 +47,8 @@ private final class Start {
     @exclusivity(unchecked) var keys: InlineArray<2, StreamKey>
     @exclusivity(unchecked) var windows: InlineArray<2, ReplayWindow>
 
-    init(_ secret: any SharedSecret, greeting: Greeting, in message: EncryptedMessage) {
-        salt = message.salt
+    init(_ secret: any SharedSecret, greeting: Greeting, in message: EncryptedMessage, from source: IPAddress) {
+        (salt, address) = (message.salt, source)
         round = greeting.round
         keys = [StreamKey(secret), StreamKey(secret)]
         windows = [ReplayWindow(from: message.counter + 1), ReplayWindow(from: greeting.nextBatchCounter)]
@@ -67,7 +73,7 @@ final class KeyChannel {
     let secret: any SharedSecret
     let number: UInt16
     private let origin: DatagramOrigin
-    private let address: UInt32
+    private let address: IPAddress
     private let salt: Salt
     @exclusivity(unchecked) private var ownKeys: InlineArray<2, StreamKey>
     @exclusivity(unchecked) private var counters: InlineArray<2, UInt64>
@@ -75,7 +81,7 @@ final class KeyChannel {
     /// For a message that is not authenticated yet, and needs another key than those that are kept.
     @exclusivity(unchecked) private var trial: StreamKey
 
-    init(_ secret: any SharedSecret, origin: DatagramOrigin, address: UInt32, salt: Salt, firstCounter: UInt64) {
+    init(_ secret: any SharedSecret, origin: DatagramOrigin, address: IPAddress, salt: Salt, firstCounter: UInt64) {
         self.secret = secret
         number = secret.number
         self.origin = origin
@@ -97,7 +103,7 @@ final class KeyChannel {
         let counter = counters[stream]
         counters[stream] += 1
         if ownKeys[stream].stage != StreamKey.stage(of: counter) {
-            ownKeys[stream].derive(origin, sender: origin.me, salt: salt, counter: counter)
+            ownKeys[stream].derive(origin, sender: origin.me, at: address, salt: salt, counter: counter)
         }
         message.address(secret: number, recipients: recipients, source: address, salt: salt, counter: counter)
         ownKeys[stream].key.encrypt(nonce: counter, open: message.open, first, second, third, tag: message.tag)
@@ -123,20 +129,21 @@ final class KeyChannel {
     }
 
     /// Decrypts a message in place, or says why not. A refused message changes nothing.
-    func decrypt(_ message: EncryptedMessage, now: UInt64) -> Refusal? {
+    func decrypt(_ message: EncryptedMessage, from source: IPAddress, now: UInt64) -> Refusal? {
         guard let start = start(of: message.sender, message.salt) else {
             // Without admission a greeting can ask for it, and a probe can show that this replica runs twice. Nothing else is looked at.
             let wanted = message.sender == origin.me ? DatagramKind.probe : .greeting
             guard message.kind == wanted.rawValue else { return .unknownStart }
-            return decryptsOnTrial(message) ? nil : .authentication
+            return decryptsOnTrial(message, from: source) ? nil : .authentication
         }
+        guard !source.isV6 || source == start.address else { return .address }
         let (counter, stream) = (message.counter, Int(message.counter >> 63))
         guard start.windows[stream].isNew(counter) else { return .replay }
         let stage = StreamKey.stage(of: counter)
         if start.keys[stream].stage == stage {
             guard start.keys[stream].decrypts(message) else { return .authentication }
         } else {
-            guard decryptsOnTrial(message) else { return .authentication }
+            guard decryptsOnTrial(message, from: source) else { return .authentication }
             if start.keys[stream].stage ?? 0 <= stage { swap(&start.keys[stream], &trial) }
         }
         start.windows[stream].accept(counter)
@@ -144,8 +151,8 @@ final class KeyChannel {
         return nil
     }
 
-    private func decryptsOnTrial(_ message: EncryptedMessage) -> Bool {
-        trial.derive(origin, sender: message.sender, salt: message.salt, counter: message.counter)
+    private func decryptsOnTrial(_ message: EncryptedMessage, from source: IPAddress) -> Bool {
+        trial.derive(origin, sender: message.sender, at: source, salt: message.salt, counter: message.counter)
         return trial.decrypts(message)
     }
 
@@ -155,8 +162,10 @@ final class KeyChannel {
         case admitted(isNew: Bool, hasAdmittedUs: Bool)
     }
 
-    /// Takes a greeting that ``decrypt(_:now:)`` has accepted.
-    func take(_ greeting: Greeting, in message: EncryptedMessage, isFromItsAddress: Bool, now: UInt64) -> Standing {
+    /// Takes a greeting that ``decrypt(_:from:now:)`` has accepted.
+    func take(
+        _ greeting: Greeting, in message: EncryptedMessage, from source: IPAddress, isFromItsAddress: Bool, now: UInt64
+    ) -> Standing {
         let member = message.sender.index
         let hasAdmittedUs = greeting.hasAdmitted && greeting.echo.salt == salt
         if let known = start(of: message.sender, message.salt) {
@@ -172,7 +181,7 @@ final class KeyChannel {
             peers[member].starts.sort { $0.heardAt > $1.heardAt }
             peers[member].starts.removeLast()
         }
-        let start = Start(secret, greeting: greeting, in: message)
+        let start = Start(secret, greeting: greeting, in: message, from: source)
         (start.heardAt, start.isAtItsAddress) = (now, isFromItsAddress)
         peers[member].starts.insert(start, at: 0)
         return .admitted(isNew: true, hasAdmittedUs: hasAdmittedUs)

@@ -29,6 +29,8 @@ public struct KeyTrouble: Equatable, Sendable {
         case plaintext = 3
         /// This replica has read its key file again, and has kept its former secrets.
         case refusedFile = 4
+        /// Its datagrams come from its address, and were encrypted for another one.
+        case translated = 5
     }
     public var kind: Kind
     public var secret: UInt16
@@ -48,26 +50,28 @@ struct KeyTroubles {
         var secret: UInt16 = 0
         var until: UInt64 = 0
     }
-    /// For each member, in the order of ``KeyTrouble/Kind``.
-    private var notes: InlineArray<16, InlineArray<3, Note>> = InlineArray(repeating: InlineArray(repeating: Note()))
+    private static let kinds: InlineArray<4, KeyTrouble.Kind> = [.differs, .lacking, .plaintext, .translated]
+    /// For each member, in the order of ``kinds``.
+    private var notes: InlineArray<16, InlineArray<4, Note>> = InlineArray(repeating: InlineArray(repeating: Note()))
 
     mutating func note(_ refusal: Refusal, secret: UInt16, of member: ReplicaID, now: UInt64) {
-        let kind: KeyTrouble.Kind
+        let place: Int
         switch refusal {
-        case .authentication: kind = .differs
-        case .unknownKey: kind = .lacking
-        case .plaintext: kind = .plaintext
+        case .authentication: place = 0
+        case .unknownKey: place = 1
+        case .plaintext: place = 2
+        case .address: place = 3
         default: return
         }
-        notes[member.index][Int(kind.rawValue) - 1] = Note(secret: secret, until: now + Self.lastsNanoseconds)
+        notes[member.index][place] = Note(secret: secret, until: now + Self.lastsNanoseconds)
     }
 
     /// A member that is heard may well hold one secret more, or have sent plaintext a moment ago.
     func trouble(of member: ReplicaID, isHeard: Bool, _ encryption: DatagramEncryption?, now: UInt64) -> KeyTrouble? {
         if encryption?.hasRefusedFile(member) == true { return KeyTrouble(.refusedFile, secret: 0) }
-        for place in 0..<3 where now < notes[member.index][place].until {
+        for place in Self.kinds.indices where now < notes[member.index][place].until {
             let found = KeyTrouble(
-                KeyTrouble.Kind(rawValue: UInt64(place + 1))!, secret: notes[member.index][place].secret)
+                Self.kinds[place], secret: notes[member.index][place].secret)
             let isKnown = (encryption?.keys(of: member).newest ?? 0) != 0
             let counts =
                 found.kind == .differs

@@ -15,9 +15,9 @@ public struct FragmentPlan: Equatable, Sendable {
     /// Fragments in one send, when the kernel cuts them apart (GSO).
     public let fragmentsPerSend: Int
 
-    public init(mtuBytes: Int, segmentationOffload: Bool) {
+    public init(mtuBytes: Int, segmentationOffload: Bool, ipBytes: Int = WireFormat.ipBytes) {
         precondition(mtuBytes >= Self.mtuBytesMinimum)
-        let datagramBytes = min(mtuBytes - WireFormat.ipBytes, WireFormat.datagramBytesMaximum)
+        let datagramBytes = min(mtuBytes - ipBytes, WireFormat.datagramBytesMaximum)
         sliceBytes = (datagramBytes - WireFormat.fragmentHeaderBytes) / Self.cellBytes * Self.cellBytes
         fragmentsPerSend =
             segmentationOffload

@@ -17,7 +17,7 @@ public struct PathQuestion: Equatable, Sendable {
         self.mtuBytes = UInt64(mtuBytes)
     }
     /// The length of the datagram that asks. A shorter one is not answered: the zeros behind an encrypted question can be cut off unnoticed.
-    var datagramBytes: Int { min(Int(clamping: mtuBytes) - WireFormat.ipBytes, WireFormat.datagramBytesMaximum) }
+    func datagramBytes(ipBytes: Int) -> Int { min(Int(clamping: mtuBytes) - ipBytes, WireFormat.datagramBytesMaximum) }
 
     /// Of a question only the beginning is read; the rest is there for its length.
     public init?(reading body: RawSpan) {

@@ -47,13 +47,11 @@ public struct Inquiry: ~Copyable {
     }
 
     /// - Parameter address: nil for those that the member is known to have.
-    private func send(_ count: Int, to member: ReplicaID, at address: UInt32? = nil) {
+    private func send(_ count: Int, to member: ReplicaID, at address: IPAddress? = nil) {
         let known = [framing.addresses[member], framing.addresses.formerAddress(of: member)]
         for address in (address == nil ? known : [address]).compactMap(\.self) {
-            var target = sockaddr_in()
-            target.sin_family = sa_family_t(AF_INET)
-            target.sin_port = Self.port(of: member, options).bigEndian
-            target.sin_addr.s_addr = address.bigEndian
+            var target = sockaddr_in6()
+            _ = trm_place_write(&target, address.shim, Self.port(of: member, options), options.isV6)
             withUnsafeBytes(of: &target) {
                 _ = sendto(
                     descriptor, memory, count, 0, $0.baseAddress!.assumingMemoryBound(to: sockaddr.self),
@@ -70,14 +68,14 @@ public struct Inquiry: ~Copyable {
         }
         var waiting = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
         guard poll(&waiting, 1, milliseconds) > 0 else { return }
-        var source = sockaddr_in()
-        var length = socklen_t(MemoryLayout<sockaddr_in>.size)
+        var source = sockaddr_in6()
+        var length = socklen_t(MemoryLayout<sockaddr_in6>.size)
         let count = withUnsafeMutableBytes(of: &source) {
             recvfrom(
                 descriptor, memory, WireFormat.datagramBytesMaximum, 0,
                 $0.baseAddress!.assumingMemoryBound(to: sockaddr.self), &length)
         }
-        let address = UInt32(bigEndian: source.sin_addr.s_addr)
+        let address = IPAddress(trm_place_read(&source))
         var counters = TransportCounters()
         var offset = 0
         while offset < count {

@@ -14,7 +14,7 @@ struct ReceiveRing: ~Copyable {
     let prefixBytes: Int
     /// Of all shapes.
     static let prefixBytesMaximum = trm_receive_prefix_bytes(
-        UInt32(TRM_RECEIVE_SOURCE | TRM_RECEIVE_SEGMENTS | TRM_RECEIVE_TIME))
+        UInt32(TRM_RECEIVE_SOURCE | TRM_RECEIVE_SEGMENTS | TRM_RECEIVE_TIME | TRM_RECEIVE_IPV6))
     /// The network's own memory, or nil where the buffers are those that the engine provides.
     private let memory: UnsafeMutableRawPointer?
     private let strideBytes: Int
@@ -31,7 +31,7 @@ struct ReceiveRing: ~Copyable {
     /// `strideBytes` 0: buffers are provided. Otherwise `entries` buffers of that many bytes are made and handed over.
     init(
         ring: OpaquePointer, file: UInt32, group: UInt16, index: Int, entries: Int, strideBytes: Int, joined: Bool,
-        timed: Bool = false
+        timed: Bool = false, isV6: Bool
     ) throws(TransportError) {
         var size = 1
         while size < entries { size *= 2 }
@@ -51,7 +51,7 @@ struct ReceiveRing: ~Copyable {
         token = TransportToken.make(.receive, index, file: file)
         shape =
             UInt32(TRM_RECEIVE_SOURCE) | (joined ? UInt32(TRM_RECEIVE_SEGMENTS) : 0)
-            | (timed ? UInt32(TRM_RECEIVE_TIME) : 0)
+            | (timed ? UInt32(TRM_RECEIVE_TIME) : 0) | (isV6 ? UInt32(TRM_RECEIVE_IPV6) : 0)
         prefixBytes = trm_receive_prefix_bytes(shape)
         guard strideBytes > 0 else {
             memory = nil

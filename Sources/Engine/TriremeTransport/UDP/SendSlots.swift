@@ -6,6 +6,7 @@ import TriremeCore
 /// A fixed number of equal slots, each a msghdr with its address, `vectors` iovecs and `bytes` of its own.
 struct SendSlots: ~Copyable {
     let count: Int
+    private let isV6: Bool
     private let memory: UnsafeMutableRawPointer
     private let strideBytes: Int
     private let vectorsOffset: Int
@@ -15,10 +16,10 @@ struct SendSlots: ~Copyable {
     /// What the slot's user wants to find again at completion.
     private let notes: UnsafeMutablePointer<Int>
 
-    init(count: Int, vectors: Int, bytes: Int) {
+    init(count: Int, vectors: Int, bytes: Int, isV6: Bool) {
         precondition(count <= 65_535)
-        self.count = count
-        vectorsOffset = (MemoryLayout<msghdr>.size + MemoryLayout<sockaddr_in>.size + 15) / 16 * 16
+        (self.count, self.isV6) = (count, isV6)
+        vectorsOffset = (MemoryLayout<msghdr>.size + MemoryLayout<sockaddr_in6>.size + 15) / 16 * 16
         bytesOffset = vectorsOffset + vectors * MemoryLayout<iovec>.stride
         // Slots begin at cache lines.
         strideBytes = (bytesOffset + bytes + 63) / 64 * 64
@@ -32,7 +33,6 @@ struct SendSlots: ~Copyable {
             let slot = memory + index * strideBytes
             var header = msghdr()
             header.msg_name = slot + MemoryLayout<msghdr>.size
-            header.msg_namelen = socklen_t(MemoryLayout<sockaddr_in>.size)
             header.msg_iov = (slot + vectorsOffset).bindMemory(to: iovec.self, capacity: vectors)
             slot.bindMemory(to: msghdr.self, capacity: 1).initialize(to: header)
         }
@@ -45,16 +45,12 @@ struct SendSlots: ~Copyable {
     }
 
     /// A free slot, addressed.
-    mutating func take(to address: UInt32, port: UInt16, note: Int) -> Int? {
+    mutating func take(to address: IPAddress, port: UInt16, note: Int) -> Int? {
         guard freeCount > 0 else { return nil }
         freeCount -= 1
         let index = Int(free[freeCount])
         notes[index] = note
-        var name = sockaddr_in()
-        name.sin_family = sa_family_t(AF_INET)
-        name.sin_port = port.bigEndian
-        name.sin_addr.s_addr = address.bigEndian
-        header(index).pointee.msg_name.storeBytes(of: name, as: sockaddr_in.self)
+        header(index).pointee.msg_namelen = trm_place_write(header(index).pointee.msg_name, address.shim, port, isV6)
         header(index).pointee.msg_iovlen = 0
         return index
     }

@@ -36,24 +36,24 @@ public struct Sockets: ~Copyable {
 
     private func openReceiver(_ role: Role, _ options: UDPNetworkOptions) throws(TransportError) -> Int32 {
         let me = options.origin.me
-        var socket = trm_udp_options()
-        (socket.interface_index, socket.interface_address) = (interface.index, interface.address)
+        var socket = Self.commonOptions(options, interface: interface)
         socket.receive_buffer_bytes = UInt32(clamping: options.receiveBufferBytes)
-        (socket.loop, socket.ttl) = (true, 1)
         (socket.gro, socket.arrival_times) = (joined && role != .control, timed && role != .control)
         guard role != .unicast else {
             // Not shared: of several sockets on one unicast port only one would receive, so a second owner is refused.
             socket.reuse_address = self[role] >= 0
             let member = options.members.first { $0.id == me }!
-            (socket.bind_address, socket.bind_port) = (member.address, options.port + 2 + UInt16(me.rawValue))
+            (socket.bind_address, socket.bind_port) = (
+                options.localAddress.shim, options.port + 2 + UInt16(me.rawValue)
+            )
             socket.send_buffer_bytes = UInt32(clamping: options.sendBufferBytes)
-            return try Self.open(socket, groups: []) { Self.absence(of: member, $0) }
+            return try Self.open(socket, groups: []) { Self.absence(of: member, options, $0) }
         }
         (socket.bind_port, socket.reuse_address) = (options.port + (role == .control ? 1 : 0), true)
         let wanted = options.joinedLanes & ~(role == .data ? leftLanes.bits : 0)
         let lanes = options.members.map(\.id).filter { $0 != me && wanted & (1 << UInt16($0.rawValue)) != 0 }
         return try Self.open(
-            socket, groups: lanes.map { options.multicastAddress + (role == .control ? 16 : 0) + UInt32($0.index) })
+            socket, groups: lanes.map { options.multicastAddress.advanced(by: (role == .control ? 16 : 0) + $0.index) })
     }
 
     /// The new sockets take the descriptors and the ring's places of the former ones. A receive that is cancelled starts again by itself.
@@ -107,15 +107,18 @@ public struct Sockets: ~Copyable {
         swap(&descriptor, &unused)
     }
 
+    private static func commonOptions(_ options: UDPNetworkOptions, interface: trm_interface) -> trm_udp_options {
+        var socket = trm_udp_options()
+        (socket.interface_index, socket.interface_address) = (interface.index, interface.address)
+        (socket.ipv6, socket.loop, socket.ttl, socket.dscp) = (options.isV6, true, options.ttl, options.dscp)
+        return socket
+    }
+
     /// The options of a socket that only sends.
     static func sendOptions(_ options: UDPNetworkOptions, interface: trm_interface) -> trm_udp_options {
-        var socket = trm_udp_options()
-        socket.interface_index = interface.index
-        socket.interface_address = interface.address
-        socket.loop = true
-        socket.ttl = 1
+        var socket = commonOptions(options, interface: interface)
         // Others accept only what comes from this address, whichever others the interface has.
-        socket.bind_address = options.members.first { $0.id == options.origin.me }!.address
+        socket.bind_address = options.localAddress.shim
         socket.send_buffer_bytes = UInt32(clamping: options.sendBufferBytes)
         return socket
     }
@@ -173,7 +176,7 @@ public struct Sockets: ~Copyable {
     /// Leaves the groups for these lanes' batches, and joins again those that it had left before.
     mutating func leave(_ lanes: MemberSet, _ options: UDPNetworkOptions) {
         for lane in lanes.subtracting(leftLanes) {
-            trm_udp_leave(self[.data], options.multicastAddress + UInt32(lane.index), interface.index)
+            trm_udp_leave(self[.data], options.multicastAddress.advanced(by: lane.index).shim, interface.index)
         }
         let back = exchange(&leftLanes, with: lanes).subtracting(lanes)
         if !back.isEmpty { _ = rejoin(options, lanes: back.bits & options.joinedLanes) }
@@ -185,15 +188,13 @@ public struct Sockets: ~Copyable {
         var message = [CChar](repeating: 0, count: 512)
         var isDone = true
         for role in Role.allCases {
-            let first = options.multicastAddress + (role == .control ? 16 : 0)
+            let first = options.multicastAddress.advanced(by: role == .control ? 16 : 0)
             let receives = role == .data || role == .control
             let lanes = role == .data ? lanes & ~leftLanes.bits : lanes
             let joined = (0..<Limits.members).filter { receives && lanes & 1 << UInt16($0) != 0 }
-            let groups = joined.map { first + UInt32($0) }
+            let groups = joined.map { first.advanced(by: $0).shim }
             groups.withUnsafeBufferPointer { list in
-                var renewed = trm_udp_options()
-                renewed.interface_index = found.index
-                renewed.interface_address = found.address
+                var renewed = Self.commonOptions(options, interface: found)
                 renewed.groups = list.baseAddress
                 renewed.group_count = UInt32(list.count)
                 let error = trm_udp_rejoin(self[role], &renewed, interface.index, &message, message.count)
@@ -205,27 +206,31 @@ public struct Sockets: ~Copyable {
     }
 
     /// Why a replica cannot have its address, where that is because this machine has not got it.
-    private static func absence(of member: UDPNetworkOptions.Member, _ error: Int32) -> TransportError? {
-        guard error == -EADDRNOTAVAIL else { return nil }
-        let path = "members[\(member.id)].address"
+    private static func absence(of member: UDPNetworkOptions.Member, _ options: UDPNetworkOptions, _ error: Int32)
+        -> TransportError?
+    {
+        // A new IPv6 address cannot be bound for a second or two, and the start tries again.
+        guard error == -EADDRNOTAVAIL, (try? find(interface: "\(options.localAddress)")) == nil else { return nil }
+        let path = "members[\(member.id)].\(options.bindAddress == nil ? "address" : "bindAddress")"
         var message =
-            "\(path) is \(text(member.address)), which no interface of this machine has (`ip address` lists them): "
-        if let former = member.formerAddress, (try? find(interface: text(former))) != nil {
+            "\(path) is \(options.localAddress), which no interface of this machine has (`ip address` lists them): "
+        if let former = member.formerAddress, (try? find(interface: "\(former)")) != nil {
             message +=
-                "replica \(member.id) moves there from this machine, \(text(former)): stop it here and start it on its new machine, "
+                "replica \(member.id) moves there from this machine, \(former): stop it here and start it on its new machine, "
                 + "with its data directory"
         } else {
             message += "start replica \(member.id) on the machine that has it, or correct \(path)"
+            if options.bindAddress == nil { message += "; behind NAT, add the machine's own address as bindAddress" }
         }
         return TransportError(.interface, message)
     }
 
     static func open(
-        _ options: trm_udp_options, groups: [UInt32], explain: (Int32) -> TransportError? = { _ in nil }
+        _ options: trm_udp_options, groups: [IPAddress], explain: (Int32) -> TransportError? = { _ in nil }
     ) throws(TransportError) -> Int32 {
         var options = options
         var message = [CChar](repeating: 0, count: 512)
-        let descriptor = groups.withUnsafeBufferPointer { list in
+        let descriptor = groups.map(\.shim).withUnsafeBufferPointer { list in
             options.groups = list.baseAddress
             options.group_count = UInt32(list.count)
             return trm_udp_open(&options, &message, message.count)
@@ -246,10 +251,6 @@ public struct Sockets: ~Copyable {
         return found
     }
 
-    /// An IPv4 address as people write it.
-    public static func text(_ address: UInt32) -> String {
-        "\(address >> 24).\(address >> 16 & 255).\(address >> 8 & 255).\(address & 255)"
-    }
     private static func text(_ message: [CChar]) -> String {
         message.withUnsafeBufferPointer { String(cString: $0.baseAddress!) }
     }

@@ -3,12 +3,11 @@
 import TriremeCore
 
 public struct Stranger: Equatable, Sendable {
-    /// IPv4, in host byte order.
-    public var address: UInt32
+    public var address: IPAddress
     /// The member in whose name it sends.
     public var member: ReplicaID
 
-    public init(address: UInt32, member: ReplicaID) {
+    public init(address: IPAddress, member: ReplicaID) {
         self.address = address
         self.member = member
     }

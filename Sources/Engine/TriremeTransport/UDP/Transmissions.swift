@@ -15,7 +15,7 @@ struct Transmission {
     /// Bytes of the frame that the present destination has been sent.
     var offset = 0
     /// The present destination's address, the same for all fragments.
-    var address: UInt32 = 0
+    var address: IPAddress = 0
     /// Sends that the kernel has.
     var inFlight = 0
     /// The time of its first send is in its header.

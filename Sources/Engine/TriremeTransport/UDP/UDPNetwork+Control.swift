@@ -37,7 +37,7 @@ extension UDPNetwork {
             let byMulticast = 1 << UInt16(bit) == Transmission.multicastBit
             let address =
                 byMulticast
-                ? options.multicastAddress + 16 + UInt32(options.origin.me.index) : addresses.next(for: bit)
+                ? options.multicastAddress.advanced(by: 16 + options.origin.me.index) : addresses.next(for: bit)
             let port = byMulticast ? options.port + 1 : options.port + 2 + UInt16(bit)
             guard let slot = sendControl(kind, body, address: address, port: port, like: first) else {
                 next.destinations = 0
@@ -101,7 +101,8 @@ extension UDPNetwork {
     ///   ways would refuse the second one, and could not tell that multicast arrives.
     @discardableResult
     mutating func sendControl(
-        _ kind: DatagramKind, _ body: UnsafeRawBufferPointer, address: UInt32, port: UInt16, like earlier: Int? = nil,
+        _ kind: DatagramKind, _ body: UnsafeRawBufferPointer, address: IPAddress, port: UInt16,
+        like earlier: Int? = nil,
         datagramBytes: Int = 0
     ) -> Int? {
         guard let slot = controlSlots.take(to: address, port: port, note: 0) else {
@@ -121,7 +122,7 @@ extension UDPNetwork {
         return issueControl(slot, count: count, padding: padding, port: port)
     }
 
-    mutating func send(_ greeting: DueGreeting, to address: UInt32) {
+    mutating func send(_ greeting: DueGreeting, to address: IPAddress) {
         let port = options.port + 2 + UInt16(greeting.member.rawValue)
         // Each replayed greeting is answered. A flood of them must leave room for the protocol.
         guard 2 * controlSlots.freeCount > controlSlots.count,

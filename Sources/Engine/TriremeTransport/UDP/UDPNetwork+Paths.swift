@@ -27,14 +27,18 @@ extension UDPNetwork {
         paths.findNarrow(among: connected, allAsk: packets != nil)
     }
 
+    /// Whether multicast fails to reach a member in another subnet.
+    public var isMulticastUnrouted: Bool { !options.unicastOnly && probes.unicastMembers & routedMembers.bits != 0 }
+
     /// Members that are sent their own copies, one bit each.
     public var unicastMembers: UInt16 {
         options.unicastOnly ? others : probes.unicastMembers | (packets?.lossyMembers.bits ?? 0)
     }
 
-    public mutating func move(_ member: ReplicaID, to address: UInt32) {
+    public mutating func move(_ member: ReplicaID, to address: IPAddress) {
         // A replica that runs keeps the address that its sockets have.
-        guard member != options.origin.me else { return }
+        // The order may have addresses from before all cluster files were changed to the other family.
+        guard member != options.origin.me, address == 0 || address.isV6 == options.isV6 else { return }
         let moved = UDPNetworkOptions.Member(id: member, address: address)
         if let place = options.members.firstIndex(where: { $0.id == member }) {
             options.members[place] = moved
@@ -45,6 +49,7 @@ extension UDPNetwork {
         addresses.move(member, to: address)
         sought &= ~(1 << UInt16(member.rawValue))
         introductions[member.index].removeAll()
+        routedMembers = HostLink(options, interface: sockets.interface).routedMembers
     }
     public mutating func follow(members: MemberSet, seats: Int) {
         framing.seats |= MemberSet.first(seats).bits
@@ -66,12 +71,14 @@ extension UDPNetwork {
     }
 
     /// Where a member is reached; 0: its name has no address.
-    public func address(of member: ReplicaID) -> UInt32 { framing.addresses[member] }
+    public func address(of member: ReplicaID) -> IPAddress { framing.addresses[member] }
 
     /// Tries a silent member at a second address, too. The first one from which it is heard stays.
-    public mutating func seek(_ member: ReplicaID, at other: UInt32) {
+    public mutating func seek(_ member: ReplicaID, at other: IPAddress) {
         let (me, present) = (options.origin.me, address(of: member))
-        guard member != me, !framing.addresses.accepts(other, from: member, at: me) else { return }
+        guard member != me, other.isV6 == options.isV6, !framing.addresses.accepts(other, from: member, at: me) else {
+            return
+        }
         guard present != 0 else { return move(member, to: other) }
         framing.addresses.set(present, formerAddress: other, of: member)
         addresses.seek(member, at: present, or: other)
@@ -80,7 +87,7 @@ extension UDPNetwork {
 
     /// Whether a list of the members, from an address that this replica does not know, has the sender at that address and this replica at its
     /// own. So a newcomer finds the others though its file has none of their present addresses.
-    func isOwnMembership(_ body: UnsafeRawBufferPointer, from member: ReplicaID, source: UInt32) -> Bool {
+    func isOwnMembership(_ body: UnsafeRawBufferPointer, from member: ReplicaID, source: IPAddress) -> Bool {
         var reader = WireReader(body)
         _ = reader.take(UInt64.self)
         let membership = reader.takeMembershipAndFounders().membership
@@ -146,7 +153,7 @@ extension UDPNetwork {
             sendControl(
                 .pathQuestion, UnsafeRawBufferPointer(body), address: addresses.next(for: peer),
                 port: options.port + 2 + UInt16(peer),
-                datagramBytes: question.datagramBytes)
+                datagramBytes: question.datagramBytes(ipBytes: options.ipBytes))
         }
     }
 
@@ -168,7 +175,7 @@ extension UDPNetwork {
     /// Cuts frames for what the paths carry, if that has changed.
     mutating func cutForPaths() {
         let offloads = options.segmentationOffload
-        let next = FragmentPlan(mtuBytes: mtuBytes, segmentationOffload: offloads)
+        let next = options.plan(mtuBytes: mtuBytes)
         guard next != plan else { return }
         // What was made for the kernel to cut has to be with it before the socket cuts otherwise.
         _ = trm_ring_submit(ring)

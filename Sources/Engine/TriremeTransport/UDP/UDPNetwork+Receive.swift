@@ -18,8 +18,8 @@ struct OpenBuffer {
     var payload: UnsafeMutableRawPointer
     var rest: Int
     var segmentBytes: Int
-    /// The sender's IPv4 address, in host byte order.
-    var source: UInt32
+    /// The sender's address.
+    var source: IPAddress
     /// When the kernel took it from the device, in nanoseconds since 1970; 0 where nobody asked.
     var arrivedAt: UInt64
     /// What is left of the datagram that was begun.
@@ -30,7 +30,7 @@ struct OpenBuffer {
     init(_ datagram: trm_received, at payload: UnsafeMutableRawPointer, role: Sockets.Role, number: Int) {
         (self.role, self.number, self.payload, rest) = (role, number, payload, Int(datagram.payload_bytes))
         segmentBytes = datagram.segment_bytes > 0 ? Int(datagram.segment_bytes) : max(rest, 1)
-        (source, arrivedAt) = (datagram.source_address, datagram.arrival_nanoseconds)
+        (source, arrivedAt) = (IPAddress(datagram.source_address), datagram.arrival_nanoseconds)
     }
 
     /// What is left of the datagram that was begun, or else the next one.
@@ -255,7 +255,7 @@ extension UDPNetwork {
         } else if kind == .rateAdvice, let advice = RateAdvice(reading: body.bytes) {
             advised.pacer.advised(advice.rates[options.origin.me.index], by: from, now: now)
         } else if kind == .pathQuestion, let question = PathQuestion(reading: body.bytes),
-            messageBytes >= question.datagramBytes
+            messageBytes >= question.datagramBytes(ipBytes: options.ipBytes)
         {
             paths.noteQuestion(from: from)
             send(.pathAnswer, UnsafeRawBufferPointer(rebasing: body[..<PathQuestion.bytes]), to: from)

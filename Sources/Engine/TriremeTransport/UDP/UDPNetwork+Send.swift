@@ -126,8 +126,8 @@ extension UDPNetwork {
     }
 
     /// `nil` stands for this replica's multicast group.
-    mutating func nextBatchAddress(of member: Int?) -> UInt32 {
-        member.map { addresses.next(for: $0) } ?? options.multicastAddress + UInt32(options.origin.me.index)
+    mutating func nextBatchAddress(of member: Int?) -> IPAddress {
+        member.map { addresses.next(for: $0) } ?? options.multicastAddress.advanced(by: options.origin.me.index)
     }
     func batchPort(of member: Int?) -> UInt16 { member.map { options.port + 2 + UInt16($0) } ?? options.port }
 
@@ -214,16 +214,19 @@ extension UDPNetwork {
     mutating func sendProbes() {
         guard probes.deadline <= now else { return }
         if let (boot, number) = probes.probeDue(now: now) {
-            let me = UInt32(options.origin.me.index)
-            sendProbe(
-                probe(boot, number, .controlMulticast), options.multicastAddress + 16 + me, options.port + 1)
-            sendProbe(probe(boot, number, .dataMulticast), options.multicastAddress + me, options.port)
+            let me = options.origin.me.index
+            if options.hasMulticast {
+                sendProbe(
+                    probe(boot, number, .controlMulticast), options.multicastAddress.advanced(by: 16 + me),
+                    options.port + 1)
+                sendProbe(probe(boot, number, .dataMulticast), options.multicastAddress.advanced(by: me), options.port)
+            }
             for peer in 0..<Limits.members where others & 1 << UInt16(peer) != 0 {
                 sendProbe(
                     probe(boot, number, .unicast), addresses.next(for: peer),
                     options.port + 2 + UInt16(peer))
             }
-            announceName(boot: boot)
+            if options.hasMulticast { announceName(boot: boot) }
         }
         while case (let peer, var reply)? = probes.replyDue(now: now, isLate: isLate) {
             // A group that this replica has left is not a fault of the network.
@@ -248,13 +251,13 @@ extension UDPNetwork {
     /// Nobody joins its own groups, so two machines that run the same replica would never hear of each other. Each therefore
     /// multicasts a probe in another lane's group. Number 0 proves nothing to the members that hear it.
     private mutating func announceName(boot: UInt64) {
-        let lane = UInt32(others.trailingZeroBitCount)
+        let lane = others.trailingZeroBitCount
         sendProbe(
-            probe(boot, 0, .controlMulticast), options.multicastAddress + 16 + lane, options.port + 1
+            probe(boot, 0, .controlMulticast), options.multicastAddress.advanced(by: 16 + lane), options.port + 1
         )
     }
 
-    private mutating func sendProbe(_ probe: Probe, _ address: UInt32, _ port: UInt16) {
+    private mutating func sendProbe(_ probe: Probe, _ address: IPAddress, _ port: UInt16) {
         counters.probesSent &+= 1
         withUnsafeTemporaryAllocation(byteCount: Probe.bytes, alignment: 8) { body in
             probe.write(to: body.baseAddress!)

@@ -31,19 +31,15 @@ public enum SocketAccounting {
         grantedBytes / (chargedBytes(frameBytes: batchBytes, plan: plan) * max(otherLanes, 1))
     }
 
-    /// Nil, or why the grant is too little, and what mends it.
-    public static func refusal(
-        grantedBytes: Int, batchBytes: Int, plan: FragmentPlan, otherLanes: Int
-    ) -> TransportError? {
+    /// Nil, or what a grant that is too little costs, and what mends it.
+    public static func warning(grantedBytes: Int, batchBytes: Int, plan: FragmentPlan, otherLanes: Int) -> String? {
         let fit = batchesThatFit(
             grantedBytes: grantedBytes, batchBytes: batchBytes, plan: plan, otherLanes: otherLanes)
         guard otherLanes > 0, fit < batchesPerLaneMinimum else { return nil }
         let needed = chargedBytes(frameBytes: batchBytes, plan: plan) * otherLanes * batchesPerLaneMinimum
         // The kernel grants twice of what the sysctl names.
-        return TransportError(
-            .buffers,
-            "socket receive buffer: \(grantedBytes) bytes granted, \(needed) needed for \(batchesPerLaneMinimum) batches of \(batchBytes) bytes from each of \(otherLanes) other members; `sysctl -w net.core.rmem_max=\((needed + 1) / 2)`"
-        )
+        return
+            "network: the socket receive buffer has \(grantedBytes) bytes, and \(needed) are needed for \(batchesPerLaneMinimum) batches of \(batchBytes) bytes from each of \(otherLanes) other members, so under load packets are dropped and sent again; on the host, run `sysctl -w net.core.rmem_max=\((needed + 1) / 2)` or more"
     }
 }
 
@@ -58,6 +54,12 @@ extension UDPNetworkOptions {
 extension UDPNetwork {
     /// Bytes that the data socket may hold, as the kernel charges them.
     public var grantedReceiveBytes: Int { sockets.grantedBytes(.data) }
+
+    public var bufferWarning: String? {
+        SocketAccounting.warning(
+            grantedBytes: grantedReceiveBytes, batchBytes: options.accountedBatchBytes(plan), plan: plan,
+            otherLanes: options.members.count - 1)
+    }
 
     /// Largest batches of each of so many other lanes that the data socket holds while nobody reads it.
     public func batchesThatFit(otherLanes: Int) -> Int {

@@ -20,7 +20,7 @@ public struct UDPNetwork: Network, ~Copyable {
 
     public internal(set) var options: UDPNetworkOptions
     /// Of member 0 at the start. ``options`` follows the members.
-    let founderAddress: UInt32?
+    let founderAddress: IPAddress?
     /// How frames are cut (UDPNetwork+Paths.swift): it follows what the paths carry.
     public var plan: FragmentPlan { framing.plan }
     /// Whether the largest of this replica's own batches needs more than one datagram. The others' usually have the same size, so
@@ -53,6 +53,8 @@ public struct UDPNetwork: Network, ~Copyable {
     var ceiling: MTUCeiling
     var hearing = Hearing()
     var pathReport: PathReport
+    /// Those whose route leads through a router.
+    var routedMembers: MemberSet
     /// When ``plan`` changed last.
     var cutAt: UInt64 = 0
     /// When groups are joined anew if members are still heard by unicast only, and how long the wait was.
@@ -112,17 +114,11 @@ public struct UDPNetwork: Network, ~Copyable {
                 "interface: the MTU of \(options.interface) is \(mtu), at least \(FragmentPlan.mtuBytesMinimum) is needed; `ip link set \(options.interface) mtu 1500`"
             )
         }
-        let plan = FragmentPlan(mtuBytes: mtu, segmentationOffload: options.segmentationOffload)
+        let plan = options.plan(mtuBytes: mtu)
         let pieces = !plan.fitsWhole(frameBytes: options.batchBytes)
         let paces = options.paces ?? !link.isLoopback
         let joined = pieces && options.receiveOffload
         let sockets = try Sockets(options, interface: interface, plan: plan, joined: joined, timed: paces)
-        if let refusal = SocketAccounting.refusal(
-            grantedBytes: sockets.grantedBytes(.data), batchBytes: options.accountedBatchBytes(plan), plan: plan,
-            otherLanes: options.members.count - 1)
-        {
-            throw refusal
-        }
         try sockets.register(with: ring, first: options.firstFile)
         let peerSockets = try PeerSockets(
             options, interface: interface, plan: plan, ring: ring, firstFile: options.firstFile + 4)
@@ -137,15 +133,15 @@ public struct UDPNetwork: Network, ~Copyable {
             ring: ring, file: file + UInt32(Sockets.Role.data.rawValue), group: group,
             index: Sockets.Role.data.rawValue,
             entries: pieces ? scratch : options.providedBuffers, strideBytes: pieces ? stride : 0, joined: joined,
-            timed: paces)
+            timed: paces, isV6: options.isV6)
         var controlRing = try ReceiveRing(
             ring: ring, file: file + UInt32(Sockets.Role.control.rawValue), group: group + 1,
             index: Sockets.Role.control.rawValue, entries: options.controlBuffers, strideBytes: Self.controlBufferBytes,
-            joined: false)
+            joined: false, isV6: options.isV6)
         var unicastRing = try ReceiveRing(
             ring: ring, file: file + UInt32(Sockets.Role.unicast.rawValue), group: group + 2,
             index: Sockets.Role.unicast.rawValue, entries: Self.unicastBuffers, strideBytes: unicastStride,
-            joined: joined, timed: paces)
+            joined: joined, timed: paces, isV6: options.isV6)
 
         // Nothing is refused from here on.
         self.options = options
@@ -164,6 +160,7 @@ public struct UDPNetwork: Network, ~Copyable {
         paths = PathSizes(ceiling: mtu)
         ceiling = MTUCeiling(
             bytes: mtu, interfaceBytes: min(Int(interface.mtu_bytes), options.mtuBytes ?? .max), now: now)
+        routedMembers = link.routedMembers
         pathReport = PathReport(mtuBytes: mtu)
         probes = ProbeState(me: me, members: options.memberBits, boot: boot, now: now)
         received = BoundedQueue(capacity: dataRing.capacity + controlRing.capacity + unicastRing.capacity)
@@ -175,10 +172,10 @@ public struct UDPNetwork: Network, ~Copyable {
         zeros.initializeMemory(as: UInt8.self, repeating: 0, count: WireFormat.datagramBytesMaximum)
         behindBatch = .allocate(byteCount: Self.sharedBytes, alignment: 64)
         controlSlots = SendSlots(
-            count: options.controlSends, vectors: 2, bytes: Framing.controlBytesMaximum)
+            count: options.controlSends, vectors: 2, bytes: Framing.controlBytesMaximum, isV6: options.isV6)
         batchSlots = SendSlots(
             count: options.batchSends, vectors: 2 * FragmentPlan.segmentsMaximum + 1,
-            bytes: Framing.runHeaderBytes)
+            bytes: Framing.runHeaderBytes, isV6: options.isV6)
         transmissions = Transmissions(capacity: options.batchQueue)
         // Each transmission with a copy has a send in flight, but for the oldest one that waits.
         encryptedCopies = EncryptedCopies(count: options.keys == nil ? 0 : options.batchSends + 1)

@@ -1,10 +1,9 @@
 // What a UDP network is told at start, and how it refuses.
-import CTrireme
 import TriremeCore
 
 /// A refusal in one sentence: what, the value found, the value needed, how to mend it.
 public struct TransportError: Error, Sendable, CustomStringConvertible {
-    public enum Code: Sendable { case interface, socket, portInUse, buffers, ring, configuration }
+    public enum Code: Sendable { case interface, socket, portInUse, ring, configuration }
     public var code: Code
     public var message: String
     public init(_ code: Code, _ message: String) {
@@ -17,11 +16,11 @@ public struct TransportError: Error, Sendable, CustomStringConvertible {
 public struct UDPNetworkOptions: Sendable {
     public struct Member: Sendable {
         public var id: ReplicaID
-        /// IPv4 address in host byte order.
-        public var address: UInt32
+        /// At which the others reach it.
+        public var address: IPAddress
         /// Where it was before, while it moves to ``address``: its datagrams are accepted from both.
-        public var formerAddress: UInt32?
-        public init(id: ReplicaID, address: UInt32, formerAddress: UInt32? = nil) {
+        public var formerAddress: IPAddress?
+        public init(id: ReplicaID, address: IPAddress, formerAddress: IPAddress? = nil) {
             self.id = id
             self.address = address
             self.formerAddress = formerAddress
@@ -32,10 +31,14 @@ public struct UDPNetworkOptions: Sendable {
     public var members: [Member]
     /// The only interface in use, by name or by the address that it holds.
     public var interface: String
-    /// Base multicast address, host byte order: lane i's data goes to it + i, its control messages to it + 16 + i.
-    public var multicastAddress: UInt32
+    /// Base multicast address, of the members' family: lane i's data goes to it + i, its control messages to it + 16 + i.
+    public var multicastAddress: IPAddress
     /// P: data at P, control at P + 1, unicast of member i at P + 2 + i.
     public var port: UInt16
+    /// Behind NAT: the address that this replica's sockets have.
+    public var bindAddress: IPAddress?
+    public var ttl: UInt8 = 1
+    public var dscp: UInt8 = 0
     /// Most bytes of this replica's own batches on the wire, header included. The others' usually have the same size, so the sockets
     /// are judged by it; whatever its value, batches of up to ``Limits/batchBytesMaximum`` are received and sent.
     public var batchBytes = Limits.batchBytesMaximum
@@ -76,13 +79,25 @@ public struct UDPNetworkOptions: Sendable {
     package var keys: KeyRing?
 
     public init(
-        origin: DatagramOrigin, members: [Member], interface: String, multicastAddress: UInt32, port: UInt16
+        origin: DatagramOrigin, members: [Member], interface: String, multicastAddress: IPAddress, port: UInt16
     ) {
         self.origin = origin
         self.members = members
         self.interface = interface
         self.multicastAddress = multicastAddress
         self.port = port
+    }
+
+    var isV6: Bool { multicastAddress.isV6 }
+    /// What IP and UDP put before a datagram.
+    var ipBytes: Int { WireFormat.ipBytes + (isV6 ? 20 : 0) }
+    var localAddress: IPAddress { bindAddress ?? addresses[origin.me] }
+    /// Behind NAT, multicast would leave with an address that nobody knows. Linux's loopback carries none of IPv6.
+    public var hasMulticast: Bool { bindAddress == nil && !isOnV6Loopback }
+    private var isOnV6Loopback: Bool { isV6 && localAddress.isLoopback }
+
+    func plan(mtuBytes: Int) -> FragmentPlan {
+        FragmentPlan(mtuBytes: mtuBytes, segmentationOffload: segmentationOffload, ipBytes: ipBytes)
     }
 
     /// Bit i: replica i is a member.
@@ -116,9 +131,14 @@ public struct UDPNetworkOptions: Sendable {
         if memberBits & (1 << UInt16(origin.me.rawValue)) == 0 {
             try refuse("members: replica \(origin.me) is not among \(members.map(\.id.index))")
         }
-        if !trm_ipv4_is_multicast(multicastAddress) || !trm_ipv4_is_multicast(multicastAddress &+ 31) {
+        if let other = members.first(where: { $0.address != 0 && $0.address.isV6 != isV6 }) {
             try refuse(
-                "group: \(Sockets.text(multicastAddress)) to + 31 must be multicast addresses, 224.0.0.0 to 239.255.255.255"
+                "members: replica \(other.id) is at \(other.address), and the group \(multicastAddress) is of another family"
+            )
+        }
+        if !multicastAddress.isMulticast || !multicastAddress.advanced(by: 31).isMulticast {
+            try refuse(
+                "group: \(multicastAddress) to + 31 must be multicast addresses, 224.0.0.0 to 239.255.255.255 or in ff00::/8"
             )
         }
         if port == 0 || Int(port) + 2 + Limits.members > 65_536 {

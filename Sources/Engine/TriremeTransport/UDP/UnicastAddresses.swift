@@ -4,8 +4,8 @@ import TriremeCore
 /// A member that moves has two addresses, and nobody says when it has moved: it is sent to where it was last heard, and before
 /// that to both in turn.
 public struct UnicastAddresses: Sendable {
-    private var addresses: InlineArray<16, UInt32> = InlineArray(repeating: 0)
-    private var alternatives: InlineArray<16, UInt32> = InlineArray(repeating: 0)
+    private var addresses: InlineArray<16, IPAddress> = InlineArray(repeating: 0)
+    private var alternatives: InlineArray<16, IPAddress> = InlineArray(repeating: 0)
     /// Bit i: member i has two addresses.
     private var moving: UInt16 = 0
     /// Those of them that were not heard since this replica started.
@@ -23,27 +23,27 @@ public struct UnicastAddresses: Sendable {
     }
 
     /// The member is at one address alone from now on.
-    public mutating func move(_ member: ReplicaID, to address: UInt32) {
+    public mutating func move(_ member: ReplicaID, to address: IPAddress) {
         addresses[member.index] = address
         moving &= ~(1 << UInt16(member.rawValue))
         unheard &= moving
     }
 
     /// The member may be at either address.
-    public mutating func seek(_ member: ReplicaID, at address: UInt32, or other: UInt32) {
+    public mutating func seek(_ member: ReplicaID, at address: IPAddress, or other: IPAddress) {
         (addresses[member.index], alternatives[member.index]) = (address, other)
         moving |= 1 << UInt16(member.rawValue)
         unheard |= 1 << UInt16(member.rawValue)
     }
 
     /// The address for the next datagram to a member, or for all fragments of the next batch.
-    public mutating func next(for member: Int) -> UInt32 {
+    public mutating func next(for member: Int) -> IPAddress {
         if unheard & 1 << UInt16(member) != 0 { exchange(member) }
         return addresses[member]
     }
 
     /// `member` has sent something from `address`, which is one of its two.
-    public mutating func heard(_ member: ReplicaID, from address: UInt32) {
+    public mutating func heard(_ member: ReplicaID, from address: IPAddress) {
         guard moving & 1 << UInt16(member.rawValue) != 0 else { return }
         unheard &= ~(1 << UInt16(member.rawValue))
         if addresses[member.index] != address { exchange(member.index) }

@@ -29,8 +29,10 @@ public struct DatagramVerifier: Sendable {
         self.addresses = addresses
     }
 
-    /// Judges a datagram that came from `source`, an IPv4 address in host byte order.
-    @_addressableSelf public func verify(_ bytes: UnsafeMutableRawPointer, count: Int, from source: UInt32) -> Verdict {
+    /// Judges a datagram that came from `source`.
+    @_addressableSelf public func verify(_ bytes: UnsafeMutableRawPointer, count: Int, from source: IPAddress)
+        -> Verdict
+    {
         verify(bytes, count: count) { addresses.accepts(source, from: $0, at: origin.me) }
     }
 

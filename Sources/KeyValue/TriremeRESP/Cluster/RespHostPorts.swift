@@ -95,9 +95,11 @@ package final class RespHostPorts: Sendable {
                 access, false, host.redirector(of: shard, after: former)
             )
             do {
-                let addresses = try own.listeningAddresses(and: own.clientAddresses.isEmpty ? [own.address] : []).map {
-                    "\($0)"
-                }
+                let usual: [String] = own.usualRespAddresses(file.address(of: own.address))
+                let addresses = try own.listeningAddresses(and: own.clientAddresses.isEmpty ? usual : [])
+                    .map {
+                        "\($0)"
+                    }
                 all?[port] = try blocking { [settings, logger] in
                     try await RespServer(
                         host: addresses[0], otherHosts: Array(addresses.dropFirst()), port: port, provider: provider,

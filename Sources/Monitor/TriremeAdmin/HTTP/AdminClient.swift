@@ -71,7 +71,7 @@ package struct AdminClient: Sendable {
         _ path: String, headers: HTTPHeaders = [:], body: String? = nil, into sink: Sink? = nil
     ) async throws(AdminFailure) -> Response {
         var head = HTTPRequestHead(version: .http1_1, method: body == nil ? .GET : .POST, uri: path, headers: headers)
-        head.headers.add(contentsOf: [("Host", "\(host):\(port)"), ("Connection", "close")])
+        head.headers.add(contentsOf: [("Host", IPAddress.join(host, port)), ("Connection", "close")])
         if let body { head.headers.add(name: "Content-Length", value: "\(body.utf8.count)") }
         #if Encryption
             if tls != nil, let credentials { head.headers.add(name: "Authorization", value: credentials.header) }

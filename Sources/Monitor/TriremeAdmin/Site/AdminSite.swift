@@ -265,14 +265,14 @@ package final class AdminSite: AdminPages {
         let host = host
         let told = member.id == replica ? state.withLock { $0.ownAddress } : host?.adminAddress(of: member.id)
         guard let address = told ?? member.adminAddress.flatMap(HostPort.init) else { return nil }
-        return address.address == 0 ? HostPort("\(presentAddress(member)):\(address.port)") : address
+        return address.address.isAny ? HostPort(IPAddress.join(presentAddress(member), address.port)) : address
     }
     private func presentAddress(_ member: Configuration.Member) -> String {
-        report?.members.dropFirst(member.id).first.map { IPv4.description($0.address) } ?? member.address
+        report?.members.dropFirst(member.id).first.map { $0.address.description } ?? member.address
     }
     private func place(_ member: Configuration.Member) -> OtherMembers.Place? {
         guard member.id != replica, let address = address(member) else { return nil }
-        let name = IPv4.parse(member.address) == nil ? member.address : nil
+        let name = IPAddress(member.address) == nil ? member.address : nil
         let isPresent = address.host == presentAddress(member)
         let isInFile = address.host == member.adminAddress.flatMap(HostPort.init)?.host
         return OtherMembers.Place(

@@ -24,7 +24,8 @@ extension StatusPage {
                     + "count; \(Advice.forgottenMember)"
                     + (self["readmissionSlot"] > 0
                         ? ". They have told it what may depend on its lost promises and votes: it has to execute slot \(self["readmissionSlot"])"
-                        : ""))
+                        : ". After a second loss within a day, or if readmit is manual, it also needs trireme member readmit")
+            )
         }
         let damaged = self["damagedBatches"]
         if damaged > 0 {

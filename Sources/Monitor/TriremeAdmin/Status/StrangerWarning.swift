@@ -23,6 +23,9 @@ package enum StrangerWarning {
 
     /// The counter `strangerAddress` as people write it.
     static func text(_ address: UInt64) -> String {
-        address == 0 ? "none" : IPv4.description(UInt32(truncatingIfNeeded: address))
+        guard address >> 32 == 0 else {
+            return "…:\(String(address >> 16 & 0xFFFF, radix: 16)):\(String(address & 0xFFFF, radix: 16))"
+        }
+        return address == 0 ? "none" : "\(IPAddress(v4: UInt32(address)))"
     }
 }

@@ -49,15 +49,16 @@ extension BenchRun {
     /// The replicas have ended, so on other hosts their group and ports are free, and known to the firewalls.
     private func plan(_ cluster: Configuration, sender: Int, _ result: BenchResult) throws -> MulticastPlan {
         let others = (0..<options.replicas).filter { $0 != sender }
-        let addresses = ([sender] + others).compactMap { IPv4.parse(cluster.members[$0].address) }
+        let addresses = ([sender] + others).map { cluster.members[$0].address }
         let chosen = hosts == nil ? try FreeGroup.choose(members: options.replicas) : cluster.group
-        guard let group = IPv4.parse(chosen.address), addresses.count == options.replicas else {
-            throw CLIError("the members' addresses are not IPv4 addresses")
+        guard let group = chosen.firstAddress(v6: cluster.prefersV6)?.description else {
+            throw CLIError("the group \(chosen.address) is not an address")
         }
         var plan = MulticastPlan(
             interface: cluster.interface, addresses: addresses, group: group, port: chosen.port,
             batchBytes: options.batchBytes,
             windowBatches: cluster.ownWindowBatches)
+        plan.ttl = cluster.group.ttl
         plan.unicastOnly = result.paths.way != "multicast"
         return plan
     }

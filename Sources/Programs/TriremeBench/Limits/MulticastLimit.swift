@@ -10,17 +10,18 @@ package struct MulticastPlan: Codable, Sendable {
     package var members: Int { addresses.count }
     package var interface: String
     /// Of the sender first, then of the receivers.
-    package var addresses: [UInt32]
-    package var group: UInt32
+    package var addresses: [String]
+    package var group: String
     package var port: UInt16
     package var batchBytes: Int
     /// Batches that no receiver has confirmed, at most.
     package var windowBatches: Int
     /// The sender sends a copy to each receiver.
     package var unicastOnly = false
+    package var ttl: Int = 1
 
     package init(
-        interface: String, addresses: [UInt32], group: UInt32, port: UInt16, batchBytes: Int, windowBatches: Int
+        interface: String, addresses: [String], group: String, port: UInt16, batchBytes: Int, windowBatches: Int
     ) {
         self.interface = interface
         self.addresses = addresses
@@ -54,11 +55,14 @@ package struct MulticastPlan: Codable, Sendable {
         var options = UDPNetworkOptions(
             origin: DatagramOrigin(
                 cluster: DatagramCluster(low: 1, high: UInt64(port)), group: 0, me: ReplicaID(member)),
-            members: addresses.enumerated().map { .init(id: ReplicaID($0.offset), address: $0.element) },
+            members: addresses.enumerated().map {
+                .init(id: ReplicaID($0.offset), address: IPAddress($0.element) ?? 0)
+            },
             interface: interface,
-            multicastAddress: group, port: port)
+            multicastAddress: IPAddress(group) ?? 0, port: port)
         options.batchBytes = batchBytes
         options.providedBuffers = buffers
+        options.ttl = UInt8(clamping: ttl)
         options.unicastOnly = unicastOnly
         return options
     }
@@ -96,7 +100,7 @@ package enum MulticastLimit {
             for _ in 0..<10 where !sender.isHeard { sender.turn(milliseconds: 5) }
             guard Double(trm_monotonic_nanoseconds() - begin) < patience * 1e9 else {
                 throw CLIError(
-                    "no datagrams of group \(Sender.text(plan.group)) arrived on \(plan.interface) within \(Int(patience)) s: "
+                    "no datagrams of group \(plan.group) arrived on \(plan.interface) within \(Int(patience)) s: "
                         + "the limit of multicast cannot be measured")
             }
         }
@@ -142,10 +146,6 @@ private struct Sender: ~Copyable {
     }
 
     consuming func end() {}
-
-    static func text(_ address: UInt32) -> String {
-        (0..<4).map { "\(address >> UInt32(24 - 8 * $0) & 255)" }.joined(separator: ".")
-    }
 
     var isHeard: Bool { (1..<plan.members).allSatisfy { heard[$0] > 0 } }
     /// What all receivers have got, apart from what was lost.

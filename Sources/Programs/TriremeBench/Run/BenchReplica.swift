@@ -159,7 +159,7 @@ package struct BenchReplica {
                 return nil
             }
             let address = try served.listen(
-                on: "\(IPv4.description(host.board.report.members[replica].address)):0"
+                on: "\(HostPort(address: host.board.report.members[replica].address, port: 0))"
             ).address
             if let together {
                 let load = TaskLoad(

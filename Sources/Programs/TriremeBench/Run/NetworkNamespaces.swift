@@ -47,7 +47,7 @@ package struct NetworkNamespaces: Sendable, Equatable {
         guard trm_interface_find(interface, &found, &message, message.count) == 0 else {
             throw CLIError(text(message))
         }
-        return IPv4.description(found.address)
+        return "\(IPAddress(found.address))"
     }
 
     private static func text(_ message: [CChar]) -> String {

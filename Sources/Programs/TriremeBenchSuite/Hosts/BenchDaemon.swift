@@ -77,8 +77,8 @@ package struct BenchDaemon {
     static func accept(_ listener: Int32, milliseconds: Int32) -> HostConnection? {
         var waiting = pollfd(fd: listener, events: Int16(POLLIN), revents: 0)
         guard poll(&waiting, 1, milliseconds) > 0 else { return nil }
-        var from = sockaddr_in()
-        var length = socklen_t(MemoryLayout<sockaddr_in>.size)
+        var from = sockaddr_in6()
+        var length = socklen_t(MemoryLayout<sockaddr_in6>.size)
         let descriptor = withUnsafeMutablePointer(to: &from) {
             $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
                 Glibc.accept(listener, $0, &length)
@@ -87,7 +87,7 @@ package struct BenchDaemon {
         guard descriptor >= 0 else { return nil }
         // A replica that is about to be started shall not have it.
         _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
-        return HostConnection(descriptor, peer: IPv4.description(UInt32(bigEndian: from.sin_addr.s_addr)))
+        return HostConnection(descriptor, peer: "\(IPAddress.read(&from).address)")
     }
 
     var interface: String { configuration.interface(of: replica).name }

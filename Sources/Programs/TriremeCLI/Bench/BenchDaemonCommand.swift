@@ -29,7 +29,7 @@ struct BenchDaemonCommand: ParsableCommand {
         help: ArgumentHelp(
             "A blank block device for the replica's log. Each durable run overwrites it.", valueName: "path"))
     var logDevice: String?
-    @Flag(help: "Poll the completions of that device.")
+    @Flag(help: "Has no effect.")
     var pollLogDevice: Bool = false
     @Option(
         help: ArgumentHelp(
@@ -54,7 +54,7 @@ struct BenchDaemonCommand: ParsableCommand {
         if let listen {
             guard HostPort(listen) != nil else {
                 throw ValidationError(
-                    "--listen is \"\(listen)\"; an IPv4 address and a port are needed, such as 10.0.1.1:7500")
+                    "--listen is \"\(listen)\"; an IP address and a port are needed, such as 10.0.1.1:7500")
             }
             guard token != nil, config == nil, replica == nil else {
                 throw ValidationError(

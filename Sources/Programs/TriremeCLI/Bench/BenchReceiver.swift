@@ -8,8 +8,8 @@ struct BenchReceiverCommand: ParsableCommand {
 
     @Option var member: Int
     @Option var interface: String
-    @Option var address: [UInt32]
-    @Option var group: UInt32
+    @Option var address: [String]
+    @Option var group: String
     @Option var port: UInt16
     @Option var batchBytes: Int
     @Option var window: Int

@@ -108,7 +108,7 @@ struct TuneMachine: ParsableArguments {
 
     private func member(of file: Configuration, _ path: String) throws(TuningError) -> Configuration.Member {
         let own = file.members.first { member in
-            replica.map { $0 == member.id } ?? (try? HostName.onlyAddress(member.address, "")).map(
+            replica.map { $0 == member.id } ?? (try? HostName.onlyAddress(member.localAddress, "")).map(
                 Configuration.isHostAddress) ?? false
         }
         if let own { return own }

@@ -31,7 +31,7 @@ struct HostAdd: ParsableCommand {
             shards from trireme shard add, and from the hosts that you drain.
             """)
 
-    @Option(help: ArgumentHelp("IPv4 address or host name of the new machine.", valueName: "address"))
+    @Option(help: ArgumentHelp("IP address or host name of the new machine.", valueName: "address"))
     var address: String
     @Option(help: ArgumentHelp("Its number (default: the next one).", valueName: "id"))
     var id: Int?
@@ -43,7 +43,8 @@ struct HostAdd: ParsableCommand {
 
     func run() throws {
         do {
-            try ChangeRun.check(address, option: "--address", needed: "an IPv4 address such as 10.0.0.9 or a host name")
+            try ChangeRun.check(
+                address, option: "--address", needed: "an IP address such as 10.0.0.9 or fd00::9, or a host name")
             try ChangeRun.check(site, option: "--site", needed: "a name without spaces")
             let run = try ChangeRun(.addHost(at: address, id: id, site: site), at: host.link(), isDryRun: dryRun)
             guard !dryRun else { return }

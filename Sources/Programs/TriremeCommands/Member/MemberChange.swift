@@ -20,7 +20,7 @@ struct MemberReplace: ParsableCommand {
     var member: MemberName
     @Option(
         help: ArgumentHelp(
-            "IPv4 address or host name of the new machine (default: that of the former one).", valueName: "address"))
+            "IP address or host name of the new machine (default: that of the former one).", valueName: "address"))
     var address: String?
     @OptionGroup var change: ChangeOptions
 
@@ -55,7 +55,7 @@ struct MemberMove: ParsableCommand {
 
     @Argument(help: ArgumentHelp("The member that moves.", valueName: MemberName.valueName))
     var member: MemberName
-    @Option(help: ArgumentHelp("Its new IPv4 address or host name.", valueName: "address"))
+    @Option(help: ArgumentHelp("Its new IP address or host name.", valueName: "address"))
     var address: String
     @OptionGroup var change: ChangeOptions
 
@@ -84,7 +84,8 @@ struct ChangeOptions: ParsableArguments {
         if let address, address.isEmpty || address == "-" || address.contains(where: \.isWhitespace) {
             throw fail(
                 "member",
-                CLIError("--address is \"\(address)\"; an IPv4 address such as 10.0.0.9 or a host name is needed"))
+                CLIError(
+                    "--address is \"\(address)\"; an IP address such as 10.0.0.9 or fd00::9, or a host name is needed"))
         }
         return address
     }

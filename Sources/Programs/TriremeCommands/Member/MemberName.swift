@@ -10,7 +10,7 @@ enum MemberName: ExpressibleByArgument {
     static let valueName: String = "id|address"
 
     init?(argument: String) {
-        guard Int(argument) != nil || IPv4.parse(argument) != nil || HostName.isValid(argument) else { return nil }
+        guard Int(argument) != nil || IPAddress(argument) != nil || HostName.isValid(argument) else { return nil }
         self = Int(argument).map(Self.number) ?? .address(argument)
     }
 

@@ -14,7 +14,7 @@ struct MemberAdd: ParsableCommand {
             A voter stores, votes and serves clients. A learner never votes. A witness has no state machine and no clients.
             """)
 
-    @Option(help: ArgumentHelp("IPv4 address or host name of the new machine.", valueName: "address"))
+    @Option(help: ArgumentHelp("IP address or host name of the new machine.", valueName: "address"))
     var address: String
     @Option(help: "What the member does once it has caught up.")
     var role: MemberRole = .voter

@@ -8,7 +8,7 @@ struct RemoteAddress: CustomStringConvertible {
     /// Only an `http` URL goes without TLS.
     let isPlain: Bool
 
-    var description: String { "\(host):\(port)" }
+    var description: String { IPAddress.join(host, port) }
 
     init(_ text: String, option: String = "--at") throws {
         guard !text.contains("@") else {
@@ -17,16 +17,15 @@ struct RemoteAddress: CustomStringConvertible {
         let scheme = ["http://", "https://"].first(where: text.lowercased().hasPrefix)
         var rest = text.dropFirst(scheme?.count ?? 0)
         if rest.last == "/" { rest.removeLast() }
-        let parts = rest.split(separator: ":", omittingEmptySubsequences: false)
         isPlain = scheme == "http://"
-        host = String(parts[0])
-        let port =
-            parts.count == 2 ? UInt16(parts[1]) : parts.count == 1 ? scheme.map { $0 == "http://" ? 80 : 443 } : nil
-        guard let port, port > 0, IPv4.parse(host) != nil || HostName.isValid(host) else {
+        let whole: String =
+            scheme != nil && (rest.last == "]" || !rest.contains(":")) ? "\(rest):\(isPlain ? 80 : 443)" : "\(rest)"
+        guard let (host, port) = IPAddress.split(whole), port > 0, IPAddress(host) != nil || HostName.isValid(host)
+        else {
             throw ValidationError(
-                "\(option) is \"\(text.printable)\"; a member's adminAddress is needed, such as 10.0.0.1:7401 or https://db1.example.com:7401"
+                "\(option) is \"\(text.printable)\"; a member's adminAddress is needed, such as 10.0.0.1:7401, [fd00::1]:7401 or https://db1.example.com:7401"
             )
         }
-        self.port = Int(port)
+        (self.host, self.port) = (host, Int(port))
     }
 }

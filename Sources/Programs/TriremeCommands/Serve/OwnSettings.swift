@@ -13,6 +13,8 @@ struct OwnSettings: ParsableArguments, Sendable {
     var clientAddress: [String] = []
     @Option(help: ArgumentHelp("Where this replica serves its live page.", valueName: "address:port"))
     var adminAddress: String?
+    @Option(help: ArgumentHelp("Behind one-to-one NAT: the address of this machine's interface.", valueName: "address"))
+    var bindAddress: String?
     @Option(help: ArgumentHelp("The network interface towards the other members.", valueName: "name"))
     var interface: String?
     @Option(help: ArgumentHelp("The name of this machine's data centre.", valueName: "name"))
@@ -39,6 +41,7 @@ struct OwnSettings: ParsableArguments, Sendable {
         if let respPort { configuration.members[place].respPort = respPort }
         if let adminAddress { configuration.members[place].adminAddress = adminAddress }
         if !clientAddress.isEmpty { configuration.members[place].clientAddresses = clientAddress }
+        if let bindAddress { configuration.members[place].bindAddress = bindAddress }
         if let site { configuration.members[place].site = site }
         if let logDevice { configuration.members[place].logDevice = logDevice }
         if let interface { configuration.interface = interface }

@@ -47,7 +47,7 @@ struct ServedMember: Sendable {
     /// - Parameters:
     ///   - path: `nil` for the file that the directory keeps.
     ///   - joins: whether this is the first start in that directory.
-    init(file path: String?, id: Int?, directory: String, joins: Bool) throws {
+    init(file path: String?, id: Int?, directory: String, joins: Bool, bindAddress: String? = nil) throws {
         guard path != nil || Self.isKept(in: directory) else {
             throw CLIError(
                 "\(directory) keeps no cluster file: name one with --config, or give a new member --join and the admin address of another one"
@@ -62,7 +62,9 @@ struct ServedMember: Sendable {
         let recorded = stored == nil ? nil : try HostDirectory.record(at: directory)?.host
         let id = try id ?? kept ?? recorded ?? Self.ownNumber(configuration, source: source)
         // The founders' file lacks a host that was added.
-        if let entry = stored?.layout.member(id), configuration.member(id) == nil {
+        if var entry = stored?.layout.member(id), configuration.member(id) == nil {
+            let own = try? ClusterFile.load(Self.keptFile(in: directory)).member(id)
+            if own?.address == entry.address { entry.bindAddress = own?.bindAddress }
             configuration.members = (configuration.members + [entry]).sorted { $0.id < $1.id }
         } else if id == kept {
             Self.restoreOwnSettings(of: id, in: &configuration, directory: directory)
@@ -70,7 +72,7 @@ struct ServedMember: Sendable {
         try self.init(configuration, id: id, source: source)
         keepsFile = joins && configuration.founded != nil
         guard keepsFile else { return }
-        try checkAddress()
+        try checkAddress(bindAddress)
         takeAdminPort(of: configuration.members.first { $0.adminAddress != nil })
     }
 
@@ -96,6 +98,7 @@ struct ServedMember: Sendable {
         var entry = configuration.members[place]
         entry.respPort = entry.respPort ?? own.respPort
         entry.adminAddress = entry.adminAddress ?? own.adminAddress
+        if entry.address == own.address { entry.bindAddress = entry.bindAddress ?? own.bindAddress }
         entry.site = entry.site ?? own.site
         if entry.clientAddresses.isEmpty { entry.clientAddresses = own.clientAddresses }
         entry.disks = disks(entry.disks, otherwise: own.disks)
@@ -104,7 +107,7 @@ struct ServedMember: Sendable {
     }
 
     /// Fetches the file in force from a member's admin address.
-    init(joining address: String, id: Int?, _ credentials: RemoteCredentials) throws {
+    init(joining address: String, id: Int?, bindAddress: String? = nil, _ credentials: RemoteCredentials) throws {
         let (file, link) = try Self.fetch(from: address, credentials)
         let source = "the cluster file of \(address)"
         let configuration: Configuration
@@ -118,7 +121,7 @@ struct ServedMember: Sendable {
         }
         try self.init(configuration, id: id, source: source)
         (keepsFile, isFetched) = (true, true)
-        try checkAddress()
+        try checkAddress(bindAddress)
         takeAdminPort(of: report.flatMap { configuration.member($0.me) })
         takeOwnInterface()
         if report == nil { takeDisks(ofHost: try link.hostStatus().host) }
@@ -212,6 +215,13 @@ struct ServedMember: Sendable {
         }
         if here.count == 1, report?.members.dropFirst(here[0]).first?.isHeard != true { return here[0] }
         if waiting.count == 1 { return waiting[0] }
+        if here.isEmpty,
+            let unknown = configuration.members.first(where: { configuration.address(of: $0.address) == nil })
+        {
+            throw CLIError(
+                "no member in \(source) has an address of this machine, and \"\(unknown.address)\" cannot be looked up: give --replica, and the replica waits for its name"
+            )
+        }
         guard !here.isEmpty else {
             throw CLIError(
                 "no member in \(source) has an address of this machine: run trireme \(configuration.shards.isEmpty ? "member" : "host") add with this machine's address first"
@@ -223,41 +233,45 @@ struct ServedMember: Sendable {
     }
 
     private static func isHere(_ member: Configuration.Member) -> Bool {
-        (try? HostName.onlyAddress(member.address, "")).map(Configuration.isHostAddress) ?? false
+        let host: String = member.localAddress
+        return (HostName.isNeeded(host) ? [false, true] : [false]).contains {
+            (try? HostName.onlyAddress(host, "", prefersV6: $0)).map(Configuration.isHostAddress) ?? false
+        }
     }
 
-    private func checkAddress() throws {
-        guard IPv4.parse(entry.address) != nil, !Self.isHere(entry) else { return }
+    private mutating func checkAddress(_ bindAddress: String?) throws {
+        if let bindAddress { configuration.members[place].bindAddress = bindAddress }
+        guard IPAddress(entry.address) != nil, !Self.isHere(entry) else { return }
         if let other = configuration.members.first(where: Self.isHere) {
             throw CLIError(
                 "member \(id) is at \(entry.address), and this machine is that of member \(other.id): correct --replica"
             )
         }
-        let own = Configuration.hostAddresses.filter { $0 >> 24 != 127 }.sorted().map(IPv4.description)
+        let own = Configuration.hostAddresses.filter { !$0.isLoopback && !$0.isLinkLocalV6 }.sorted().map(\.description)
         throw CLIError(
             "member \(id) is at \(entry.address), and this machine has \(own.isEmpty ? "only loopback" : own.joined(separator: ", ")): start it on that "
-                + "machine. If that address was mistyped, run trireme member remove \(entry.address), and add the right one"
+                + "machine. If that address was mistyped, run trireme member remove \(entry.address), and add the right one. Behind NAT, give --bind-address"
         )
     }
 
     private mutating func takeAdminPort(of model: Configuration.Member?) {
-        guard entry.adminAddress == nil, let model, let address = try? HostName.onlyAddress(entry.address, "") else {
+        guard entry.adminAddress == nil, let model, let address = configuration.address(of: entry.localAddress) else {
             return
         }
-        let admin = model.adminAddress(at: IPv4.description(address)) { port(like: $0, of: model) }
+        let admin = model.adminAddress(at: address.description) { port(like: $0, of: model) }
         configuration.members[place].adminAddress = admin
     }
 
     /// The one that has this member's address.
     private mutating func takeOwnInterface() {
-        let name = MemberInterface(named: "", address: entry.address).name
-        if !configuration.interface.isEmpty, name != entry.address { configuration.interface = name }
+        let name = MemberInterface(named: "", address: entry.localAddress, prefersV6: configuration.prefersV6).name
+        if !configuration.interface.isEmpty, name != entry.localAddress { configuration.interface = name }
     }
 
     /// Another member's port. On a shared machine it is as far from that one as the members' numbers are apart.
     private func port(like port: UInt16, of model: Configuration.Member) -> UInt16? {
         let isShared =
-            entry.address.hasPrefix("127.")
+            IPAddress.isLoopback(entry.address)
             || configuration.members.contains { $0.id != id && $0.address == entry.address }
         return UInt16(exactly: Int(port) + (isShared ? id - model.id : 0))
     }

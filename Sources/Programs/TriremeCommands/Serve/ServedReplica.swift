@@ -83,7 +83,9 @@ struct ServedReplica: Sendable {
         }
         defer { shard?.incarnation.stopRouting() }
         var addresses = try configuration.member(id)?.listeningAddresses().map { "\($0)" } ?? []
-        if addresses.isEmpty { addresses = [IPv4.description(host.board.report.members[id].address)] }
+        if addresses.isEmpty {
+            addresses = configuration.member(id)?.usualRespAddresses(host.board.report.members[id].address) ?? []
+        }
         // A host has one respPort, also where it is a witness of some shards.
         let port = shard != nil && host.isWitness ? nil : configuration.member(id)?.respPort
         let server = try port.map { port in

@@ -20,6 +20,9 @@ final class Connector {
     private var awaited: (endpoint: Endpoint, nanoseconds: UInt64)?
     /// By name. One that takes too long goes on, and serves the next try.
     private var lookups: [String: NameLookup] = [:]
+    /// A name may have both families while its server listens at one. So after a failure the name gets the other one.
+    private var prefersV6: [String: Bool] = [:]
+    private var lastLookup: (host: String, isV6: Bool)?
     private var link: Link?
     /// The caller may still use replies in their buffers.
     private var endedLinks: [Link] = []
@@ -289,6 +292,7 @@ final class Connector {
     }
 
     private func leave(_ error: TriremeError) {
+        if let (host, isV6) = lastLookup.take(), link?.health != .ready { prefersV6[host] = !isV6 }
         if let link, link.health == .stuck || link.suspects.mayStall(isBroken: link.isBroken) {
             conversation.noteStuckReplica()
         }
@@ -337,12 +341,17 @@ final class Connector {
     private func nextAddress() throws(TriremeError) -> (Endpoint, IPAddress)? {
         guard let endpoint = awaited?.endpoint ?? route.next(now: monotonicNanoseconds()) else { return nil }
         if let address = IPAddress(endpoint.host) { return (endpoint, address) }
-        if lookups[endpoint.host] == nil { lookups[endpoint.host] = try NameLookup(endpoint.host, bell: bell) }
+        if lookups[endpoint.host] == nil {
+            lookups[endpoint.host] = try NameLookup(
+                endpoint.host, prefersV6: prefersV6[endpoint.host] == true, bell: bell)
+        }
         guard let result = lookups[endpoint.host]?.result else {
             awaited = awaited ?? (endpoint, 0)
             return nil
         }
         (lookups[endpoint.host], awaited) = (nil, nil)
-        return (endpoint, try result.get())
+        let address: IPAddress = try result.get()
+        lastLookup = (endpoint.host, address.isV6)
+        return (endpoint, address)
     }
 }

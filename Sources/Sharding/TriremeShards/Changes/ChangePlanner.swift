@@ -7,7 +7,7 @@ package struct ChangePlanner: Sendable {
     /// How many ranges each shard owns, as far as that host knows.
     private let owned: [Int: Int]
     private let movesRanges: Bool
-    /// The IPv4 addresses of the hosts' names, and of the one that is being added.
+    /// The addresses of the hosts' names, and of the one that is being added.
     private let numbers: [String: String]
 
     package init(model: Int, silent: Set<Int>, owned: [Int: Int], movesRanges: Bool, numbers: [String: String] = [:]) {
@@ -41,12 +41,13 @@ package struct ChangePlanner: Sendable {
     private func addHost(at address: String, id wanted: Int?, site: String?, _ directory: inout Directory)
         throws(TriremeError) -> ClusterChange.Plan
     {
-        let (layout, isLoopback) = (directory.layout, address.hasPrefix("127."))
-        let there = layout.members.filter { numbers[$0.address] ?? $0.address == numbers[address] ?? address }
+        let (layout, isLoopback) = (directory.layout, IPAddress.isLoopback(address))
+        func number(_ text: String) -> String { numbers[text] ?? IPAddress(text)?.description ?? text }
+        let there = layout.members.filter { number($0.address) == number(address) }
         // The hosts of a local cluster share their address, so only one that has not started makes a request a repetition.
         let same = there.first { host in
             wanted.map { $0 == host.id }
-                ?? (address != "127.0.0.1" || directory.records.hosts[host.id]?.incarnation == nil)
+                ?? (!["127.0.0.1", "::1"].contains(address) || directory.records.hosts[host.id]?.incarnation == nil)
         }
         if let same { return holding(same.id, "Host \(same.id) is at \(same.address) already") }
         let ports = Set(there.map { layout.gossipPort(ofHost: $0.id) })
@@ -61,7 +62,8 @@ package struct ChangePlanner: Sendable {
         }
         let own = layout.member(model) ?? layout.members[0]
         guard
-            IPv4.parse(address) == nil || IPv4.parse(own.address) == nil || isLoopback == own.address.hasPrefix("127.")
+            IPAddress(address) == nil || IPAddress(own.address) == nil
+                || isLoopback == IPAddress.isLoopback(own.address)
         else {
             throw invalid(
                 "host \(own.id) is at \(own.address), and a loopback address reaches only loopback addresses: name another one"

@@ -6,7 +6,7 @@ public struct ClusterStatus: Sendable, Equatable {
     public struct Host: Sendable, Equatable {
         /// Its number among ``Configuration/members``.
         public let id: Int
-        /// Its IPv4 address or host name.
+        /// Its IP address or host name.
         public let address: String
         /// The shards of which it is a member.
         public let shards: [Int]

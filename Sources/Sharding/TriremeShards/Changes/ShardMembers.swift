@@ -40,8 +40,12 @@ struct ShardMembers {
     /// It changes whenever ``record()`` may have something to do.
     func fingerprint(at version: UInt64) -> [UInt64] {
         [version, UInt64(report.newestEpoch), isInCharge ? 1 : 0]
-            + report.ids.map {
-                UInt64($0) << 40 | (report.members[$0].isAcceptor ? 1 << 32 : 0) | UInt64(report.members[$0].address)
+            + report.ids.flatMap { id -> [UInt64] in
+                let address: IPAddress = report.members[id].address
+                return [
+                    UInt64(id), report.members[id].isAcceptor ? 1 : 0, address.high, UInt64(address.middle),
+                    UInt64(address.low),
+                ]
             }
     }
 
@@ -70,7 +74,7 @@ struct ShardMembers {
                 // Only an address that the shard's log has is in force at all members.
                 let usual = seat?.address ?? host.address
                 let isUsual = found.seat.address == 0 || addresses.number(of: usual) ?? found.address == found.address
-                present.members[place].address = isUsual ? usual : IPv4.description(found.address)
+                present.members[place].address = isUsual ? usual : found.address.description
                 present.members[place].logDevice = member.id == report.me ? member.logDevice : seat?.logDevice
             }
             directory.layout.adopt(present, asShard: shard) { hosts[$0.id] }
@@ -99,7 +103,7 @@ struct ShardMembers {
         // A member that has moved keeps its data, and so its host.
         if let host = arriving.first ?? free.first ?? (found.awaitsSuccessor ? nil : former) { return host }
         directory.layout.members.append(
-            Configuration.Member(id: directory.records.nextHost, address: IPv4.description(found.address)))
+            Configuration.Member(id: directory.records.nextHost, address: found.address.description))
         directory.layout.equip(
             at: layout.members.count, like: layout.member(base.id) ?? layout.members[0], adminAddress: nil)
         directory.noteNewHosts()

@@ -20,15 +20,18 @@ extension Steward {
         if let concerned { _ = try? await coordinator?.rounds.learnRanges(of: concerned, timeout: .seconds(2)) }
         var numbers = base.network.addresses.numbers
         if case .addHost(let name, _, _) = change.kind, HostName.isValid(name) {
+            let isV6: Bool = base.network.addresses.places[base.id]?.address.isV6 == true
             numbers[name] = try await awayFromTasks {
-                Result { () throws(TriremeError) in try HostName.onlyAddress(name, "the new host is \"\(name)\"") }
+                Result { () throws(TriremeError) in
+                    try HostName.onlyAddress(name, "the new host is \"\(name)\"", prefersV6: isV6)
+                }
             }.get()
         }
         let planner = ChangePlanner(
             model: base.id, silent: base.proposer.keeperChoice(in: directory).silent,
             owned: Dictionary(
                 uniqueKeysWithValues: links.router.map.shards.map { ($0.id, KeyRanges(spans: $0.ranges).count) }),
-            movesRanges: coordinator != nil, numbers: numbers.mapValues(IPv4.description))
+            movesRanges: coordinator != nil, numbers: numbers.mapValues(\.description))
         let plan = try planner.plan(change, in: &directory)
         do { _ = try directory.applied(to: base.store.file, at: base.id) } catch {
             guard case .addShard = change.kind else { throw error }

@@ -46,6 +46,7 @@ extension Directory {
             return known
         }
         var entry = known
+        entry.bindAddress = written.bindAddress
         // An earlier release drops them from the versions that it stores.
         if known.clientAddresses.isEmpty { entry.clientAddresses = written.clientAddresses }
         (entry.address, entry.formerAddress) = (written.address, written.formerAddress ?? known.formerAddress)

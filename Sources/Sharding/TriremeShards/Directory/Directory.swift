@@ -124,7 +124,7 @@ package struct Directory: Sendable, Equatable {
 
     /// `member replace` names only an address, so a host was listed for it. The operator may start the former host there instead.
     mutating func move(_ host: Int, to address: String) {
-        guard layout.member(host).map({ $0.address != address }) == true, address != "127.0.0.1",
+        guard layout.member(host).map({ $0.address != address }) == true, !["127.0.0.1", "::1"].contains(address),
             let unused = layout.members.first(where: {
                 $0.address == address && records.hosts[$0.id]?.incarnation == nil
             }),
@@ -212,6 +212,8 @@ extension Directory: WireRepresentable {
     package var representation: Representation {
         var plain: Configuration = layout
         var comments: String = heldVersions.sorted { $0.key < $1.key }.map { "\(Self.holdMark)\($0) \($1)" }.joined()
+        // Only that host's own file needs it, and earlier releases refuse it.
+        for place in plain.members.indices { plain.members[place].bindAddress = nil }
         for (place, host) in layout.members.enumerated() where !host.clientAddresses.isEmpty {
             plain.members[place].clientAddresses = []
             comments += "\(Self.clientsMark)\(host.id) \(host.clientAddresses.joined(separator: " "))"

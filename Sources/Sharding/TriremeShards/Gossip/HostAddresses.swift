@@ -7,11 +7,11 @@ package struct HostAddresses: Sendable {
     /// Of the hosts whose names are known.
     private(set) var places: [Int: HostPort] = [:]
     /// Of the hosts that were removed. They are told so, and are not listened to.
-    private(set) var departed: [Int: UInt32] = [:]
-    private var sources: Set<UInt32> = []
+    private(set) var departed: [Int: IPAddress] = [:]
+    private var sources: Set<IPAddress> = []
     /// By address: until when a host that was just removed may connect.
-    private var lingerers: [UInt32: ContinuousClock.Instant] = [:]
-    private(set) var numbers: [String: UInt32] = [:]
+    private var lingerers: [IPAddress: ContinuousClock.Instant] = [:]
+    private(set) var numbers: [String: IPAddress] = [:]
     private(set) var hasNames: Bool = false
 
     /// It asks the resolver for each name.
@@ -27,7 +27,7 @@ package struct HostAddresses: Sendable {
         self.departed = departed.reduce(into: [:]) { found, host in
             found[host.key] =
                 earlier?.departed[host.key] ?? earlier?.numbers[host.value]
-                ?? (try? HostName.onlyAddress(host.value, "")) ?? 0
+                ?? configuration.address(of: host.value) ?? 0
         }
         lingerers = earlier?.lingerers ?? [:]
         for host in departed.keys {
@@ -38,7 +38,7 @@ package struct HostAddresses: Sendable {
             hosts.flatMap { [$0.address, $0.formerAddress] } + configuration.shards.flatMap(\.members).map(\.address)
         for name in Set(names.compactMap(\.self)) {
             hasNames = hasNames || HostName.isNeeded(name)
-            guard let number = (try? HostName.onlyAddress(name, "")) ?? earlier?.numbers[name] else {
+            guard let number = configuration.address(of: name) ?? earlier?.numbers[name] else {
                 continue
             }
             numbers[name] = number
@@ -52,12 +52,12 @@ package struct HostAddresses: Sendable {
         }
     }
 
-    func number(of address: String) -> UInt32? { IPv4.parse(address) ?? numbers[address] }
+    func number(of address: String) -> IPAddress? { IPAddress(address) ?? numbers[address] }
     /// A connection to any loopback address comes from 127.0.0.1.
-    func isOfHost(_ address: UInt32) -> Bool {
-        sources.contains(address) || address >> 24 == 127 && sources.contains { $0 >> 24 == 127 }
+    func isOfHost(_ address: IPAddress) -> Bool {
+        sources.contains(address) || address.isLoopback && sources.contains { $0.isLoopback }
     }
-    func mayConnect(from address: UInt32) -> Bool {
+    func mayConnect(from address: IPAddress) -> Bool {
         isOfHost(address) || lingerers[address].map { .now < $0 } == true
     }
 }

@@ -61,7 +61,9 @@ package final class HostNetwork: Sendable {
             .network, "this host has no address or no UDP port: check its name, and lower group.port")
         let opened = Result { [place = first.addresses.places[host]] () throws(TriremeError) in
             guard let place else { throw unknown }
-            return try GossipSocket(at: place)
+            let own: IPAddress? = configuration.member(host)?.bindAddress.flatMap { IPAddress($0) }
+            return try GossipSocket(
+                at: HostPort(address: own ?? place.address, port: place.port), dscp: configuration.dscp)
         }
         if case .failure(let error) = opened { failure = error } else { failure = nil }
         first.socket = try? opened.get()

@@ -11,7 +11,6 @@ package final class HostKeepers: HostKeeping {
     private let registers: RegisterNode
     private let network: HostNetwork
     private let oldCopy: OldCopyWatch
-    private let hasCaughtUp: Atomic<Bool> = Atomic(false)
     private let hasToldOfFullDisk: Atomic<Bool> = Atomic(false)
 
     init(
@@ -107,10 +106,10 @@ package final class HostKeepers: HostKeeping {
     /// Returns whether the other keepers have every value. While they are too few, this host at least takes what they have.
     private func spread(_ keepers: RegisterKeepers, _ majority: RestartDoubt.Majority) async -> Bool {
         let needsOwn: Bool = majority == .onlyWithThisHost
-        guard majority != .none, !needsOwn || !hasCaughtUp.load(ordering: .relaxed) else { return false }
+        guard majority != .none, !needsOwn || !registers.doubt.withLock({ $0.hasCaughtUp }) else { return false }
         // The report tells of keepers that do not vote, and the next review tries again.
         guard (try? await registers.spread(keepers, asksOwnKeeper: needsOwn)) != nil else { return false }
-        hasCaughtUp.store(true, ordering: .relaxed)
+        registers.doubt.withLock { $0.hasCaughtUp = true }
         return !needsOwn
     }
 
@@ -129,7 +128,11 @@ package final class HostKeepers: HostKeeping {
         oldCopy.dropMark { store.isStored }
         guard let records = store.directory?.records else { return nil }
         if isInDoubt, case let majority = majority(in: records) {
-            registers.doubt.withLock { $0.note(majority, at: .now) }
+            registers.doubt.withLock { doubt in
+                // A gathering asks all hosts, and takes the newest votes.
+                if records.registers?.isGathering == true { doubt.hasCaughtUp = true }
+                doubt.note(majority, at: .now)
+            }
         }
         let isFull: Bool = !registers.store.canWrite && records.registers?.quorum.contains(registers.me) == true
         if isFull { registers.announceFullDisk(to: Array(records.hosts.keys)) }

@@ -13,6 +13,8 @@ package struct RestartDoubt: Sendable {
     /// Whether the other keepers still have to be asked. That goes on after the host has begun to vote.
     package private(set) var isOpen: Bool
     package private(set) var mayVote: Bool
+    /// Whether it has taken what the running keepers have, or has no use for that.
+    package var hasCaughtUp: Bool = false
     private var neededSince: ContinuousClock.Instant?
 
     package init(hasStoredVotes: Bool) { (isOpen, mayVote) = (hasStoredVotes, !hasStoredVotes) }
@@ -22,7 +24,8 @@ package struct RestartDoubt: Sendable {
     /// A host that starts alone waits without a limit, since no call could succeed anyway.
     package mutating func note(_ majority: Majority, at now: ContinuousClock.Instant) {
         neededSince = majority == .none ? nil : neededSince ?? now
-        let limit: Duration = majority == .withoutThisHost ? Self.patienceWithRunningHosts : Self.patience
+        let limit: Duration =
+            majority == .withoutThisHost || !hasCaughtUp ? Self.patienceWithRunningHosts : Self.patience
         if let neededSince, now - neededSince >= limit { mayVote = true }
     }
 }

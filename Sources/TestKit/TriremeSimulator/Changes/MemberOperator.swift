@@ -121,7 +121,7 @@ final class MemberOperator {
             }
             let role: SeatRole =
                 hasReachedGoal ? random.pick([.voter, .learner, load.hasWitnesses ? .witness : .voter]) : .voter
-            return .add(member, as: role, at: UInt32(random.between(1, 1_000)), to: shape)
+            return .add(member, as: role, at: IPAddress(v4: UInt32(random.between(1, 1_000))), to: shape)
         case .remove:
             return pick(hasReachedGoal ? shape.members : founders, rather: aimedAt).map {
                 let quorums = shape.acceptors.contains($0) ? quorums(for: count - 1, after: epoch) : nil

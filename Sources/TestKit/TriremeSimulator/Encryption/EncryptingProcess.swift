@@ -92,7 +92,7 @@ final class EncryptingProcess {
         case message(DatagramKind, from: ReplicaID, batch: BatchDescriptor, bytes: [UInt8])
     }
 
-    func receive(_ datagram: [UInt8], from source: UInt32) -> Outcome {
+    func receive(_ datagram: [UInt8], from source: IPAddress) -> Outcome {
         var copy = datagram
         return copy.withUnsafeMutableBytes { bytes in
             func outcome(_ batch: Framing.Batch, at start: UnsafeMutableRawPointer) -> Outcome {

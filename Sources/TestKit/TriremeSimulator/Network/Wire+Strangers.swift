@@ -7,14 +7,14 @@ extension Wire {
     static func addresses(members: Int, network: UInt32) -> MemberAddresses {
         var addresses = MemberAddresses()
         for member in 0..<members {
-            addresses.set(10 << 24 | network << 8 | UInt32(member + 1), of: ReplicaID(member))
+            addresses.set(IPAddress(v4: 10 << 24 | network << 8).advanced(by: member + 1), of: ReplicaID(member))
         }
         return addresses
     }
 
     /// A datagram to all reaches the hosts of another cluster in the same multicast group, too; one that a copy of a member sends to
     /// another member reaches that one.
-    func overhear(_ datagram: Datagram, from source: UInt32, to: ReplicaID? = nil, at time: UInt64) {
+    func overhear(_ datagram: Datagram, from source: IPAddress, to: ReplicaID? = nil, at time: UInt64) {
         guard !isDeaf, datagram.from.index < members else { return }
         let index = pool.take(
             datagram.kind, from: datagram.from, batch: datagram.batch, level: datagram.level,

@@ -104,7 +104,8 @@ extension World {
         let asked = random.pick(nodes)
         let place = nodes.count { $0.replica.index <= asked.replica.index }
         let moved = nodes[(place + Int(random.below(UInt64(nodes.count - 1)))) % nodes.count].replica
-        asked.participant?.change(SeatChange(moved, address: UInt32(random.between(1, 1_000)), keepsData: true))
+        asked.participant?.change(
+            SeatChange(moved, address: IPAddress(v4: UInt32(random.between(1, 1_000))), keepsData: true))
         wake(asked, after: 0)
     }
     private func drawWallOffset() -> Int64 {
