@@ -171,7 +171,8 @@ tuning-test: simulator library test-setup
 # A script that fails with any part of a pipe (pipefail) must not end one with grep -q: the program before it may still write when that has found
 # its word, and then fails. It reads from the program instead: grep -q WORD <(PROGRAM).
 lint: test-setup
-	pyflakes3 $(TYPED_PYTHON) Tests/EndToEnd/sites.py Tests/EndToEnd/consortium-links.py Tests/EndToEnd/register-client.py Tests/Chaos/changes.py Tests/Chaos/kept.py
+	pyflakes3 $(TYPED_PYTHON) Tests/EndToEnd/sites.py Tests/EndToEnd/consortium-links.py Tests/EndToEnd/register-client.py Tests/Chaos/changes.py Tests/Chaos/kept.py \
+	  Tests/EndToEnd/addresses.py Tests/Kernel/guest.py
 	mypy --strict --scripts-are-modules --cache-dir .build/mypy $(TYPED_PYTHON)
 	swift format lint --strict --recursive Package.swift Sources Tools Tests Examples Benchmarks
 	Tests/lint-rust

@@ -15,11 +15,10 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 import troubles
-from switched import DEEP_QUEUE_BYTES, Cluster, Load, Switch, TCPFlows, Traffic, megabits, set_command, wait_for
+from switched import DEEP_QUEUE_BYTES, Cluster, Family, Load, Switch, TCPFlows, Traffic, megabits, multicast_match, set_command, wait_for
 
 # A datagram's kind is the sixth byte after the UDP header.
 KIND = "meta l4proto udp @th,104,8"
-MULTICAST = "ip daddr 239.0.0.0/8"
 LEVEL_BEFORE_LONE_BATCHES = 17
 
 
@@ -95,15 +94,15 @@ class Conditions:
             return Row(condition + ", after 3 s", rate, remark="the log says why" if " loses " in cluster.log(0) else "the log is silent")
 
     def limited_multicast(self, _: Switch) -> str:
-        return f'iifname "p0" {MULTICAST} limit rate over {self.link * 12_500} bytes/second'
+        return f'iifname "p0" {multicast_match()} limit rate over {self.link * 12_500} bytes/second'
 
     @staticmethod
     def flow_of_batches(switch: Switch) -> str:
         switch.bridge.run("nft -f -", text="table bridge seen {\nset ports { type inet_service; flags dynamic; }\n"
-                          f"chain c {{ type filter hook prerouting priority 0; {MULTICAST} {KIND} 2 add @ports {{ udp sport }}; }}\n}}\n")
+                          f"chain c {{ type filter hook prerouting priority 0; {multicast_match()} {KIND} 2 add @ports {{ udp sport }}; }}\n}}\n")
         time.sleep(1)
         port = re.findall(r"elements = \{ (\d+)", switch.bridge.run("nft list set bridge seen ports"))[0]
-        return f"{MULTICAST} udp sport {port}"
+        return f"{multicast_match()} udp sport {port}"
 
     def slow_voter(self) -> Row:
         with Switch(3, self.link) as switch:
@@ -175,7 +174,7 @@ class Conditions:
 
             deciles(500)
             for _, place, sender in connections:
-                place.drop(*(f'iifname "p{sender}" {message} numgen inc mod 5 == 0' for message in (f"{MULTICAST} {KIND} {kind}", f"{KIND} {short_kind}")))
+                place.drop(*(f'iifname "p{sender}" {message} numgen inc mod 5 == 0' for message in (f"{multicast_match()} {KIND} {kind}", f"{KIND} {short_kind}")))
             own, older = (f"{found[8] - found[3]:.0f} µs more than {found[3]:.0f}" for found in deciles(1500))
             return Row(f"a lone command's {what} is lost", None, remark=f"{own}; at cluster version {LEVEL_BEFORE_LONE_BATCHES}, {older}")
 
@@ -209,6 +208,7 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=6, help="of each measurement (6)")
     parser.add_argument("--durability", choices=("memory", "disk"), default="memory")
     parser.add_argument("--encryption", action="store_true")
+    parser.add_argument("--ipv6", action="store_true", help="for the rows on the bridge")
     parser.add_argument("--no-tcp", action="store_true", help="leaves out TCP's own runs")
     options = parser.parse_args()
     if unknown := [name for name in options.rows if name not in ROWS]:
@@ -219,6 +219,7 @@ def main() -> None:
         sys.exit("bench-network: this needs root, ip, tc and nft: apt-get install iproute2 nftables, and run it with sudo")
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda caught, _: sys.exit(128 + caught))
+    Family.is_v6 = options.ipv6
     conditions = Conditions(options.megabits, options.seconds, {"durability": options.durability, "encrypts": options.encryption}, not options.no_tcp)
     print(f"Links of {options.megabits} Mbit/s at MTU 1500 carry {options.megabits * 1408 / 1514:.1f} of payload.\n")
     print("| condition | Trireme | TCP | |\n| --- | --- | --- | --- |")

@@ -42,8 +42,18 @@ def wait_for(what: str, is_done: Callable[[], object], seconds: float = 30) -> N
         time.sleep(0.05)
 
 
+class Family:
+    """Set `is_v6` before the first switch is made."""
+
+    is_v6 = False
+
+
 def address(host: int) -> str:
-    return f"10.81.0.{host + 1}"
+    return f"fd81::{host + 1}" if Family.is_v6 else f"10.81.0.{host + 1}"
+
+
+def multicast_match() -> str:
+    return "ip6 daddr ff15::/16" if Family.is_v6 else "ip daddr 239.0.0.0/8"
 
 
 def in_thread(work: Callable[[], Result]) -> Result:
@@ -72,7 +82,7 @@ class Namespace:
         def make() -> socket.socket:
             if LIBC.setns(self.file, CLONE_NEWNET):
                 raise OSError(ctypes.get_errno(), "a namespace cannot be entered")
-            return socket.socket()
+            return socket.socket(socket.AF_INET6 if Family.is_v6 else socket.AF_INET)
 
         return in_thread(make)
 
@@ -88,7 +98,7 @@ class Switch(contextlib.ExitStack):
         for number in range(hosts):
             host = self.add_host()
             self.bridge.run(f"ip link add p{number} type veth peer name eth0 netns {host.path}", f"ip link set p{number} master br0 up")
-            host.run(f"ip addr add {address(number)}/24 dev eth0", "ip link set eth0 gso_max_segs 1 up")
+            host.run(f"ip addr add {address(number)}" + ("/64 dev eth0 nodad" if Family.is_v6 else "/24 dev eth0"), "ip link set eth0 gso_max_segs 1 up")
             self.shape(number, megabits, queue_bytes)
 
     def add_host(self) -> Namespace:
@@ -110,7 +120,7 @@ class Switch(contextlib.ExitStack):
         self.bridge.run("nft -f -", text=f"flush ruleset\ntable bridge t {{\nchain c {{ type filter hook {hook} priority 0;\n{rules}}}\n}}\n")
 
     def lose(self, percent: float) -> None:
-        self.drop(f"ether type ip numgen random mod 10000 < {round(percent * 100)}")
+        self.drop(f"{'meta l4proto { tcp, udp }' if Family.is_v6 else 'ether type ip'} numgen random mod 10000 < {round(percent * 100)}")
 
 
 def set_command(key: bytes, size: int) -> bytes:

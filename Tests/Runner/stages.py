@@ -87,6 +87,8 @@ LONG: list[Stage] = [
     slow("upgrade-shards", "Tests/EndToEnd/upgrade-shards.sh", "build"),
     slow("registers", "Tests/EndToEnd/registers.sh; .build/release/trireme simulate --registers --seeds 2000", "build"),
     slow("kept", "Tests/EndToEnd/kept.sh; Tests/Chaos/kept.py --seed 1", "build"),
+    slow("addresses", "Tests/EndToEnd/addresses.sh; Tests/Kernel/run 6.1 router", "build"),
+    slow("kernel", "Tests/Kernel/run", "build"),
     slow("byzantine", "Tests/EndToEnd/consortium-links.sh; .build/release/trireme simulate --byzantine --seeds 100000", "build"),
     slow("upgrade-directory", "Tests/EndToEnd/upgrade-directory.sh", "build"),
     slow("filesystems", "Tests/EndToEnd/filesystems.sh", "build"),
