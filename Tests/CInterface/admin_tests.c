@@ -38,7 +38,7 @@ void test_admin(void) {
 
     uint16_t port, again;
     WRONG(trireme_serve_admin(c.replicas[0], NULL, &port, &error), "has no adminAddress");
-    WRONG(trireme_serve_admin(c.replicas[0], "nowhere", &port, &error), "an IPv4 address and a port");
+    WRONG(trireme_serve_admin(c.replicas[0], "nowhere", &port, &error), "an IP address and a port");
     OK(trireme_serve_admin(c.replicas[0], "127.0.0.1:0", &port, &error));
     WRONG(trireme_serve_admin(c.replicas[0], "127.0.0.1:0", &again, &error), "served already");
     OK(trireme_serve_admin(c.replicas[0], NULL, &again, &error));

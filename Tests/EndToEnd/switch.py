@@ -3,8 +3,8 @@
 import signal
 import sys
 
-from conditions import MULTICAST, Conditions
-from switched import Cluster, Load, Switch, address, wait_for
+from conditions import Conditions
+from switched import Cluster, Load, Switch, address, multicast_match, wait_for
 
 
 def await_writes(load: Load, megabytes: int) -> None:
@@ -32,7 +32,7 @@ def a_lost_flow_gets_another_port_and_limited_multicast_gives_way() -> None:
         switch.drop(first)
         wait_for("another port", lambda: "multicast packets, so they leave from another source port" in cluster.log(0))
         assert Conditions.flow_of_batches(switch) != first
-        switch.drop(f'iifname "p0" {MULTICAST} udp length > 1400 numgen random mod 10 < 8')
+        switch.drop(f'iifname "p0" {multicast_match()} udp length > 1400 numgen random mod 10 < 8')
         wait_for("unicast", lambda: "storm control" in cluster.log(0))
         await_writes(load, 1)
 

@@ -41,6 +41,8 @@ import TriremeExplorer
             "Lanes.pinned", "Lanes.laneCapacity", "Epochs.active", "Executor.founders",
             // Remembers what follows from the members.
             "ReplicaCore.quorumCache",
+            // The walk of its membership fills it.
+            "Entry.upperWords",
             // Grows only while a log is read.
             "Lanes.tracksPerLane",
             "ReplicaCore.lastSlot", "FastProposals.alternatives", "Candidacy.window", "Candidacy.reported",

@@ -102,7 +102,7 @@ import TriremeAdmin
 
     @Test func aBadAddressIsRefused() async throws {
         let cluster = try await started()
-        for wrong in [nil, "", "9100", ":9100", "127.0.0.1", "localhost:9100", "127.0.0.1:65536", "[::1]:9100"] {
+        for wrong in [nil, "", "9100", ":9100", "127.0.0.1", "localhost:9100", "127.0.0.1:65536", "::1:9100"] {
             let error = await refusal(cluster.replicas[0], on: wrong)
             #expect(error?.code == .invalidArgument && error?.message.contains("127.0.0.1:9100") == true)
         }
