@@ -8,9 +8,12 @@ from typing import NamedTuple
 
 from cluster import Cluster
 from incarnation import Incarnation
+from order import Learner
 from values import Outside, Refused, rule
 
-VERBS = {name[3:]: method for name, method in vars(Incarnation).items() if name.startswith("on_")}
+VERBS, LEARNER_VERBS = ({name[3:]: method for name, method in vars(one).items() if name.startswith("on_")} for one in (Incarnation, Learner))
+# The explorer has no disk but its own word.
+WITHOUT_DISKS = {"walks", "replay"}
 ACCEPTED, NO_STEPS = "accepted", "the run has no replica that writes its steps"
 END = ["-", "end"]
 
@@ -34,34 +37,41 @@ class Verdict(NamedTuple):
 
 
 class Run:
-    def __init__(self) -> None:
+    def __init__(self, mix: str) -> None:
+        self._has_disks = mix not in WITHOUT_DISKS
         self._clusters: dict[str, Cluster] = {}
         self._running: dict[str, dict[int, Incarnation]] = {}
         self._processes: dict[str, Incarnation] = {}
+        # Why the specification has no steps for the rest of the run. What is decided, executed and answered is still checked.
+        self.departure: str | None = None
 
     def take(self, who: str, verb: str, *rest: str) -> None:
         if process := self._processes.get(who):
-            if process.is_replaced:
-                rule("crash", process.is_frozen)
-                raise Outside("a frozen process runs beside its successor")
-            try:
-                VERBS[verb](process, *rest)
-            except Refused as refused:
-                # A superblock that has lost a write gives its generation again.
-                if process.reads_damage and str(refused).startswith(("crash", "start")):
-                    raise Outside("a damaged disk has lost what was durable") from None
-                raise
+            self._take(process, verb, rest)
         elif verb == "entry":
-            self._clusters[rest[0]].define(*rest[1:])
+            self._clusters[rest[0]].order.define(*rest[1:])
         elif verb == "open":
             cluster = who.split(".")[0]
-            self._processes[who] = Incarnation(self._clusters[cluster], self._running[cluster], *rest)
+            self._processes[who] = Incarnation(self._clusters[cluster], self._running[cluster], self._has_disks, *rest)
         elif verb == "cluster":
             self._clusters[rest[0]], self._running[rest[0]] = Cluster(*rest[1:]), {}
         elif verb != "end":
             raise ValueError(verb)
         elif not self._clusters:
-            raise Outside(NO_STEPS)
+            self.departure = NO_STEPS
+
+    def _take(self, process: Incarnation, verb: str, rest: tuple[str, ...]) -> None:
+        if verb in VERBS and not self.departure:
+            try:
+                if process.is_replaced:
+                    rule("crash", process.is_frozen)
+                    raise Outside("a frozen process runs beside its successor")
+                VERBS[verb](process, *rest)
+                return
+            except Outside as reason:
+                self.departure = str(reason)
+        if verb not in VERBS or verb in LEARNER_VERBS:
+            LEARNER_VERBS[verb](process.learner, *rest)
 
 
 def verdicts(lines: Iterable[str]) -> Iterator[Verdict]:
@@ -77,16 +87,13 @@ def verdicts(lines: Iterable[str]) -> Iterator[Verdict]:
         try:
             if count == 1:
                 mix, seed = words[2:] if words[:2] == ["-", "run"] else []
-                run = Run()
+                run = Run(mix)
             elif run:
                 run.take(*words)
+                if run.departure == NO_STEPS and mix != "transfers":
+                    raise Unreadable(f"seed {seed} of the {mix} mix has no steps; only the transfers mix may lack them")
                 if words == END:
-                    yield Verdict(mix, seed, ACCEPTED, False, count)
-        except Outside as reason:
-            if str(reason) == NO_STEPS and mix != "transfers":
-                raise Unreadable(f"seed {seed} of the {mix} mix has no steps; only the transfers mix may lack them") from None
-            run = None
-            yield Verdict(mix, seed, f"left the specification when {reason}", False, count)
+                    yield Verdict(mix, seed, f"kept agreement, and left the specification when {run.departure}" if run.departure else ACCEPTED, False, count)
         except Refused as broken:
             run = None
             yield Verdict(mix, seed, f"line {count} breaks {broken}: {line.strip()}", True, count)

@@ -1,34 +1,20 @@
 """The messages and the history of one cluster."""
-from typing import NamedTuple
-
 from member import Member
+from order import Order
 from term import Term
-from values import Ballot, Cut, Entry, Quorums, Vote, added, cut_of, rule
-
-
-class Slot(NamedTuple):
-    entry: str
-    batches: list[tuple[int, int, int, int]]
-    # After it.
-    joined: Cut
-    epoch: int
+from values import Ballot, Quorums, Vote, rule
 
 
 class Cluster:
-    def __init__(self, *quorums: str) -> None:
+    def __init__(self, founders: str, *quorums: str) -> None:
         self.quorums = {1: Quorums(*quorums)}
         self.members: dict[int, Member] = {}
-        self.entries: dict[str, Entry] = {}
-        self.slots = [Slot("", [], {}, 1)]
+        self.order = Order(int(founders))
         self._terms: dict[Ballot, Term] = {}
         # By slot, the voters: those that still have their disks, and the others.
         self._reported: dict[int, dict[Vote, int]] = {}
         self._forgotten: dict[int, dict[Vote, int]] = {}
         self._deciders: dict[int, tuple[Vote, int]] = {}
-
-    def define(self, name: str, kind: str, *rest: str) -> None:
-        rule("one entry for a hash", name not in self.entries)
-        self.entries[name] = Entry({}, int(rest[0]), rest[1:]) if kind == "members" else Entry(cut_of(rest))
 
     def term(self, ballot: Ballot) -> Term:
         if ballot not in self._terms:
@@ -41,25 +27,20 @@ class Cluster:
         voters = self._reported.setdefault(slot, {})
         voters[vote] = voters.get(vote, 0) | member.bit
 
-    def knows(self, slot: int, entry: str) -> bool:
-        return slot < len(self.slots) and self.slots[slot].entry == entry
+    def has_reported(self, member: Member, slot: int, vote: Vote) -> bool:
+        return bool(self._reported.get(slot, {}).get(vote, 0) & member.bit)
 
     def decide(self, member: Member, slot: int, entry: str) -> None:
         for own in member.log.votes.get(slot, ()):
             if member.log.is_durable(slot, own):
                 self.report(member, slot, own)
-        epoch = self.slots[slot - 1].epoch
+        epoch = self.order.slots[slot - 1].epoch
         deciders = self._count(slot, entry, epoch)
         rule("decide.quorum", deciders)
-        if deciders and slot == len(self.slots):
+        if deciders and slot == len(self.order.slots):
             self._deciders[slot] = deciders
-            decided, joined = self.entries[entry], self.slots[-1].joined
-            if decided.begins == epoch + 1:
-                epoch += 1
-                self.quorums[epoch] = Quorums(*decided.quorums)
-            batches = sorted(added(joined, decided.cut))
-            self.slots.append(Slot(entry, batches, joined | {lane: (generation, last) for lane, generation, _, last in batches}, epoch))
-        rule("one entry is decided for a slot", self.knows(slot, entry))
+            if (decided := self.order.entries[entry]).begins == epoch + 1:
+                self.quorums[epoch + 1] = Quorums(*decided.quorums)
 
     def _count(self, slot: int, entry: str, epoch: int) -> tuple[Vote, int] | None:
         quorums = self.quorums[epoch]

@@ -6,9 +6,12 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from cluster import Cluster
-from member import NOWHERE, Member
+from member import NOWHERE, Log, Member
+from order import Learner
 from term import EVERYBODY, Term
 from values import FAST, SLOW, Ballot, Outside, Refused, Vote, added, ballot_of, cut_of, each, rule
+
+NO_QUORUM = "a member without which there is no quorum has lost its disk"
 
 
 class Read(NamedTuple):
@@ -22,8 +25,9 @@ def vote_of(ballot: str, path: str, entry: str) -> Vote:
 
 
 class Incarnation:
-    def __init__(self, cluster: Cluster, running: dict[int, Incarnation], number: str, generation: str, disk: str, *faults: str) -> None:
+    def __init__(self, cluster: Cluster, running: dict[int, Incarnation], watches_disk: bool, number: str, generation: str, disk: str, *faults: str) -> None:
         self._cluster, self._running, self._generation = cluster, running, int(generation)
+        self._order, self.learner = cluster.order, Learner(cluster.order)
         self._member = cluster.members.setdefault(int(number), Member(int(number), disk))
         former = running.get(int(number))
         running[int(number)] = self
@@ -35,13 +39,15 @@ class Incarnation:
             if not self._may_be_readmitted:
                 cluster.lose_disk(self._member, disk)
         self._announces = "announces" in faults
-        self.reads_damage = "damaged" in faults
+        self._reads_damage = "damaged" in faults
         self._log = self._member.log
         # Each process counts its records from 1.
-        self._base = len(self._member.generations) << 40
+        self._base = self._member.starts << 40
+        self._member.starts += 1
+        # The records whose writes the simulated disk has completed. None where there is no such disk.
+        self._stored: set[tuple[str, ...]] | None = set() if watches_disk and disk != "none" else None
         self._found: set[tuple[str, ...]] = set()
-        self._committed = self._executed = self._snapshot = 0
-        self._executing: list[tuple[int, ...]] = []
+        self._snapshot = 0
         self._listed: dict[int, Vote] = {}
         self._run = (Ballot(), 0, 0)
         # For each own ballot, the first slot of its answer to itself.
@@ -49,14 +55,18 @@ class Incarnation:
         self._reads: dict[int, Read] = {}
 
     @property
+    def _committed(self) -> int:
+        return self.learner.committed
+
+    @property
     def _epoch(self) -> int:
-        return self._cluster.slots[self._committed].epoch
+        return self._order.slots[self._committed].epoch
 
     def _needs(self, slot: int, entry: str) -> set[tuple[int, ...]]:
-        return each(added(self._cluster.slots[min(slot - 1, self._committed)].joined, self._cluster.entries[entry].cut))
+        return each(added(self._order.slots[min(slot - 1, self._committed)].joined, self._order.entries[entry].cut))
 
     def _batches_through(self, last: int) -> set[tuple[int, ...]]:
-        return each([batches for slot in self._cluster.slots[self._snapshot + 1:last + 1] for batches in slot.batches])
+        return each([batches for slot in self._order.slots[self._snapshot + 1:last + 1] for batches in slot.batches])
 
     # ---- Starts and disks ----
 
@@ -64,39 +74,64 @@ class Incarnation:
         self._found.add(record)
 
     def on_start(self) -> None:
-        member, log, found = self._member, self._log, self._found
-        rule("start.new_generation", self._generation not in member.generations)
-        rule("crash.snapshot_survives", member.compacted <= self._committed)
-        member.generations.add(self._generation)
-        if not member.is_forgetful:
-            member.excused = min(member.excused, self._committed)
+        member, found = self._member, self._found
         batches = {tuple(map(int, one[1:])) for one in found if one[0] == "batch"}
-        log.crash(found)
-        log.damaged = log.damaged.union(log.batches if self.reads_damage else ()) - batches
-        # Of what was durable, the disk must still have all that a later step can read.
-        ballots = [ballot_of(one[1 if one[0] == "promise" else 2]) for one in found if one[0] != "batch"]
+        promise = max([Ballot(self._epoch), *(ballot_of(one[1 if one[0] == "promise" else 2]) for one in found if one[0] != "batch")])
         votes = {(int(one[1]), vote_of(*one[2:])) for one in found if one[0] == "vote"}
         vows = {(int(one[1]), ballot_of(one[2])) for one in found if one[0] == "vow"}
-        rule("crash", log.promise <= max([Ballot(self._epoch), *ballots]))
+        self._log.crash(found)
+        if self._reads_damage:
+            self._keep_only(batches, promise, votes, vows)
+        else:
+            rule("start.new_generation", self._generation not in member.generations)
+            rule("crash.snapshot_survives", member.compacted <= self._committed)
+        member.generations.add(self._generation)
+        if not member.is_forgetful:
+            member.excused = min(member.excused, max(self._committed, member.compacted))
+        # Of what was durable, the disk must still have all that a later step can read.
+        log = self._log
+        rule("crash", log.promise <= promise)
         open_votes = log.votes_before(Ballot(self._epoch, NOWHERE), self._committed + 1)
         rule("crash", open_votes.items() <= votes)
         needed = self._batches_through(self._committed).union(*(self._needs(slot, entry) for slot, (_, entry) in open_votes.items()))
         rule("crash", needed & log.batches.keys() <= batches)
-        log.batches = dict.fromkeys(batches, 0)
+        log.batches, log.damaged = dict.fromkeys(batches, 0), log.damaged - batches
         rule("crash", {vow for vow in log.vows if vow[0] > self._committed and vow[1] == log.promise > Ballot(self._epoch)} <= vows)
-        self._found, self.reads_damage = set(), False
+        self._found = set()
 
-    def on_durable(self, index: str) -> None:
-        self._log.flush(self._base + int(index))
+    def _keep_only(self, batches: set[tuple[int, ...]], promise: Ballot, votes: set[tuple[int, Vote]], vows: set[tuple[int, Ballot]]) -> None:
+        """The world has damaged the disk. If that has taken anything that the member has told others, it is a lost disk.
+
+        Otherwise it is like a crash, which takes records that nobody knows of. Without its snapshot, the member stays out of that one's slots.
+        """
+        member, former, first = self._member, self._log, max(self._committed, self._member.compacted) + 1
+        has_lost = self._generation in member.generations or promise < max(member.answered, member.led) and not member.is_forgetful
+        for slot, vote in former.votes_before(Ballot(self._epoch, NOWHERE), first).items():
+            has_lost |= (slot, vote) not in votes and self._cluster.has_reported(member, slot, vote)
+        for slot, ballot in former.vows.keys() - vows:
+            has_lost |= slot >= first and ballot == promise and member.bit in self._cluster.term(ballot).marks.get(slot, {})
+        if has_lost:
+            self._cluster.lose_disk(member, member.disk)
+            member.compacted, self._may_be_readmitted = self._snapshot, False
+        self._log = member.log = Log.of(promise, votes, vows, batches)
+        self._log.damaged = former.damaged.union(former.batches)
+
+    def on_stored(self, *record: str) -> None:
+        if self._stored is not None:
+            self._stored.add(record)
+
+    def on_durable(self, number: str) -> None:
+        index = self._base + int(number)
+        rule("flush", self._stored is None or not self._log.lacking(index, self._stored))
+        self._log.flush(index)
 
     def on_snapshot(self, slot: str, *positions: str) -> None:
-        rule("snapshot.only_decided", int(slot) <= self._executed and self._cluster.slots[int(slot)].joined == cut_of(positions))
+        rule("snapshot.only_decided", int(slot) <= self.learner.executed and self._order.slots[int(slot)].joined == cut_of(positions))
         self._snapshot = max(self._snapshot, int(slot))
         self._member.compacted = max(self._member.compacted, int(slot))
 
     def on_install(self, slot: str, *positions: str) -> None:
-        rule("give_entry.known", int(slot) < len(self._cluster.slots))
-        self._committed, self._executed, self._executing = max(self._committed, int(slot)), int(slot), []
+        self.learner.on_install(slot, *positions)
         self.on_snapshot(slot, *positions)
 
     def on_readmitted(self) -> None:
@@ -110,7 +145,7 @@ class Incarnation:
             return
         quorums, others = self._cluster.quorums[self._epoch], ~self._member.bit
         if step == "stand" and not (quorums.q1.within(others) and quorums.q2.within(others)):
-            raise Outside("a member without which there is no quorum has lost its disk")
+            raise Outside(NO_QUORUM)
         rule(step + ".voting", self._may_be_readmitted)
         dependent = self._cluster.last_dependent_slot(self._member)
         rule("readmit.holds_batches", all(self._log.batches.get(one, NOWHERE) <= self._log.durable for one in self._batches_through(dependent)))
@@ -152,7 +187,7 @@ class Incarnation:
             # Nobody else relies on what the only voter holds, so it goes on without a damaged batch.
             quorums = self._cluster.quorums[self._epoch]
             rule("cast.possession", missing <= log.damaged and quorums.q1.least == quorums.q2.least == [self._member.bit])
-            raise Outside("a damaged disk has lost what was durable")
+            raise Outside(NO_QUORUM)
 
     def on_report(self, text: str, first: str, last: str) -> None:
         ballot, (told, told_first, told_last) = ballot_of(text), self._run
@@ -273,19 +308,10 @@ class Incarnation:
     # ---- The learner ----
 
     def on_commit(self, number: str, entry: str, source: str) -> None:
-        slot = int(number)
-        rule("decide.in_order", slot == self._committed + 1)
         if source == "votes":
-            self._cluster.decide(self._member, slot, entry)
-        rule("give_entry.known", self._cluster.knows(slot, entry))
-        self._committed = slot
-
-    def on_execute(self, _: str, *batches: str) -> None:
-        self._executing.append(tuple(map(int, batches)))
-
-    def on_executed(self, slot: str) -> None:
-        rule("executes", self._executed + 1 == int(slot) <= self._committed and sorted(self._executing) == self._cluster.slots[int(slot)].batches)
-        self._executed, self._executing = int(slot), []
+            rule("decide.in_order", int(number) == self._committed + 1)
+            self._cluster.decide(self._member, int(number), entry)
+        self.learner.on_commit(number, entry, source)
 
     # ---- Reads. The code begins a round again in each new epoch, so the epoch in which it is served is the one that counts. ----
 
@@ -302,7 +328,7 @@ class Incarnation:
     def on_echo(self, epoch: str, named: str, *echoes: str) -> None:
         self._take_part("echo")
         rule("echo.names_votes", int(named) >= self._log.last_voted.get(int(epoch), 0))
-        rule("echo.names_commit_index", int(named) >= self._committed)
+        rule("echo.names_commit_index", int(named) >= max(self._committed, self._member.compacted))
         key = int(epoch), self._member.bit
         for number, (generation, status) in cut_of(echoes).items():
             reader = self._running[number]
@@ -311,8 +337,8 @@ class Incarnation:
                     read.echoes[key] = min(read.echoes.get(key, NOWHERE), int(named))
 
     def on_serve(self, number: str) -> None:
-        read, epoch = self._reads[int(number)], self._cluster.slots[self._executed].epoch
+        read, epoch = self._reads[int(number)], self._order.slots[self.learner.executed].epoch
         self._echo_itself(read)
-        reached = sum(bit for (of, bit), named in read.echoes.items() if of == epoch and named <= self._executed)
+        reached = sum(bit for (of, bit), named in read.echoes.items() if of == epoch and named <= self.learner.executed)
         rule("serve_read.executed", self._cluster.quorums[epoch].q1.within(reached))
         self._reads = {later: one for later, one in self._reads.items() if later > int(number)}

@@ -44,6 +44,7 @@ LAYERS = {
     }),
     "votes": Layer(["log"], {
         "a snapshot is below the commit index": every(lambda n, s: Implies(S.compacted(n, s), S.committed(n, s))),
+        "a snapshot stands for its slots' votes": every(lambda n, s: Implies(S.in_snapshot(n, s), S.compacted(n, s))),
         "a vote has a proposal": every(lambda n, s, r, v: Implies(voted(n, s, r, v), S.proposed(s, r, v))),
         "one vote in a round": every(lambda n, s, r, v, w: Implies(And(voted(n, s, r, v), voted(n, s, r, w)), v == w)),
         "an answer has the lower votes": every(lambda n, s, r, r1, v: Implies(
@@ -97,11 +98,14 @@ LAYERS = {
         "up to the frontier": every(lambda s, b: Implies(S.ordered_below(s, b), S.ordered_below(S.frontier(), b))),
         "by the entries": every(lambda s, t, v, r, d, b: Implies(
             And(S.decision(s, v, r, d), S.is_next(s, t)), S.ordered_below(t, b) == Or(S.ordered_below(s, b), S.reaches(v, b)))),
+        "later slots pass over what was covered": every(lambda s, t, v, r, d, b: Implies(
+            And(S.decision(s, v, r, d), S.covers(v, b), S.before(s, t)), S.ordered_below(t, b))),
         "at every member": every(lambda n, s, e, v, b: Implies(Or(S.arrived(n, s, e), S.knows(n, s, v)), S.joined(n, s, b) == S.ordered_below(s, b))),
     }),
     "possession": Layer(["log", "votes", "order", "cuts"], {
         "the deciders hold them": every(lambda n, s, v, r, d, b: Implies(
-            And(S.decision(s, v, r, d), S.decides(n, d), S.covers(v, b)), Or(S.ordered_below(s, b), S.forgetful(n), S.durable(n, S.batch(n, b))))),
+            And(S.decision(s, v, r, d), S.decides(n, d), S.covers(v, b)),
+            Or(S.ordered_below(s, b), S.forgetful(n), S.durable(n, S.batch(n, b)), S.in_snapshot(n, s)))),
         "batches lie ahead of their vote": every(lambda n, s, r, v, b: Implies(
             And(S.kept_vote(n, s, r, v), S.covers(v, b)), Or(S.ordered_below(s, b), S.ahead(S.batch(n, b), S.vote(n, s, r, v))))),
     }),

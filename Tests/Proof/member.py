@@ -19,6 +19,16 @@ class Log:
         self.last_voted: dict[int, int] = {}  # The highest slot in each epoch.
         self._in_flight: list[tuple[int, tuple[str, ...], dict[Any, int], object]] = []
 
+    @classmethod
+    def of(cls, promise: Ballot, votes: set[tuple[int, Vote]], vows: set[tuple[int, Ballot]], batches: set[tuple[int, ...]]) -> "Log":
+        """A log in which these records are durable."""
+        log = cls()
+        log.promises[promise], log.vows, log.batches = 0, dict.fromkeys(vows, 0), dict.fromkeys(batches, 0)
+        for slot, vote in votes:
+            log.votes.setdefault(slot, {})[vote] = 0
+        log.crash(set())
+        return log
+
     @property
     def promise(self) -> Ballot:
         return next(reversed(self.promises))
@@ -28,6 +38,10 @@ class Log:
         if record not in records:
             records[record] = index
             self._in_flight.append((index, text, records, record))
+
+    def lacking(self, index: int, stored: set[tuple[str, ...]]) -> bool:
+        """Whether a record up to this index is not among those that the disk has taken."""
+        return any(at <= index and text not in stored for at, text, _, _ in self._in_flight)
 
     def flush(self, index: int) -> None:
         self.durable = max(self.durable, index)
@@ -66,6 +80,7 @@ class Member:
         self.number, self.bit, self.disk = number, 1 << number, disk
         self.log = Log()
         self.generations: set[int] = set()
+        self.starts = 0
         self.compacted = 0
         self.is_forgetful = False
         # The highest ballots in which it has answered, and in which it has led.

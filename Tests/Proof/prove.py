@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Has z3 prove the theorems of specification.py, and find runs with all its steps. --rules shows that the proof needs each rule."""
 import argparse
+import itertools
 import sys
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -19,7 +20,7 @@ INVARIANT = [part for layer in LAYERS.values() for part in layer.parts.values()]
 ELECTION, DECISION = "stand flush prepare answer", "cast flush report decide"
 # Each is given with something that must then be true.
 RUNS = {
-    f"start {ELECTION} propose store {DECISION} give_entry learn snapshot crash": some(lambda n, s, v, b: S.executes(n, s, v, b)),
+    f"start {ELECTION} propose store {DECISION} give_entry learn snapshot drop crash": some(lambda n, s, v, b: S.executes(n, s, v, b)),
     f"start {ELECTION} open_fast_path propose_fast {DECISION} begin_read echo serve_read": S.slot_epoch(S.frontier()) != S.FIRST_EPOCH,
     f"start {ELECTION} open_fast_path propose_fast cast make_vow flush answer pick": True,
     f"start {ELECTION} open_fast_path make_vow flush answer propose_after_vows": True,
@@ -106,7 +107,34 @@ def impossible_runs() -> Iterator[str]:
             yield f"no cluster was found that can do this: {run}"
 
 
+def majorities(count: int) -> Term:
+    """So many members, whose quorums are all the majorities. A QF is all of them."""
+    members = [z3.Const(f"member{i}", S.Member) for i in range(count)]
+    sets = list(itertools.combinations(range(count), count // 2 + 1))
+    facts = [z3.Distinct(members), every(lambda n: Or([n == one for one in members]))]
+    for number, chosen in enumerate([*sets, range(count)]):
+        q, d = z3.Const(f"q{number}", S.Q1), z3.Const(f"d{number}", S.Deciders)
+        facts += [S.q1_epoch(q) == S.FIRST_EPOCH, S.deciders_epoch(d) == S.FIRST_EPOCH, S.is_qf(d) == (len(chosen) == count)]
+        facts += [And(S.elects(one, q), S.decides(one, d)) if i in chosen else Not(Or(S.elects(one, q), S.decides(one, d))) for i, one in enumerate(members)]
+    return And(facts)
+
+
+def excluded_worlds(assumptions: list[Term]) -> Iterator[str]:
+    """The runs above need only one member. Assumptions that allowed no more would make the proof true and useless."""
+    worlds = {f"majorities of {count} members": majorities(count) for count in (3, 5)}
+    worlds |= {f"three of the sort {sort}": z3.Distinct(*z3.Consts("one two three", sort)) for sort in dict.fromkeys(SORTS.values())}
+    worlds["a cut that reaches a batch without covering it"] = some(lambda v, b, b2: And(S.reaches(v, b), Not(S.covers(v, b)), S.covers(v, b2)))
+    worlds["two ballots with different owners"] = some(lambda r, r2: And(S.is_ballot(r), S.is_ballot(r2), S.precedes(r, r2), S.owner(r) != S.owner(r2)))
+    yield from (f"the assumptions exclude {name}" for name, world in worlds.items() if solve([*assumptions, world]) != z3.sat)
+
+
+def faults() -> Iterator[str]:
+    yield from (*unproved(), *impossible_runs(), *excluded_worlds([*ASSUMPTIONS.values()]))
+    if not any(excluded_worlds([*ASSUMPTIONS.values(), every(lambda n, m: n == m)])):
+        yield 'the check of the assumptions passes with the axiom "there is one member"'
+
+
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rules", action="store_true")
-    sys.exit("\n".join(needless_rules() if parser.parse_args().rules else [*unproved(), *impossible_runs()]) or None)
+    sys.exit("\n".join(needless_rules() if parser.parse_args().rules else faults()) or None)

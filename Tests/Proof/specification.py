@@ -38,6 +38,7 @@ def precedes(r1: Term, r2: Term) -> Term:
 
 # A cut reaches all batches up to its position in their lane. It covers those of them that have that position's generation.
 reaches, covers = fixed("reaches", Entry, Batch), fixed("covers", Entry, Batch)
+ASSUMPTIONS["cuts.reach_what_they_cover"] = every(lambda v, b: Implies(covers(v, b), reaches(v, b)))
 # A members entry begins a later epoch. All other entries name the first. The code takes only the very next epoch.
 begins = fixed("begins", Entry, gives=Epoch)
 
@@ -95,6 +96,8 @@ arrived = state("arrived", Member, Slot, Epoch, at_first=lambda n, s, e: And(s =
 joined = state("joined", Member, Slot, Batch)
 # It durably knows the slot as decided, as with a snapshot, and may lack the slot's votes.
 compacted = state("compacted", Member, Slot)
+# Its durable snapshot has the state after this slot, and so stands for the slot's batches.
+in_snapshot = state("in_snapshot", Member, Slot)
 # It has lost its disk, and is not readmitted yet. The records above then say what it once had, and it cannot read them.
 forgetful = state("forgetful", Member)
 
@@ -180,14 +183,24 @@ def crash(do: Step, n: Term, s: Term) -> None:
 
 @step
 def snapshot(do: Step, n: Term, s: Term) -> None:
+    """It has executed the slot, or installs the snapshot of another member."""
     do.rule("only_decided", committed(n, s))
-    do.set(compacted, n, s)
+    for kept_by_snapshot in (compacted, in_snapshot):
+        do.set(kept_by_snapshot, n, s)
 
 
 @step
 def store(do: Step, n: Term, b: Term, i: Term) -> None:
-    """A snapshot stands for the batches that it has executed. So none is ever dropped, and to install a snapshot stores them."""
     append(do, i, batch, n, b)
+
+
+@step
+def drop(do: Step, n: Term, b: Term, t: Term, e: Term) -> None:
+    """The log gives up a batch. The member's snapshot has the state before slot t."""
+    do.given(arrived(n, t, e))
+    do.rule("snapshot", every(lambda s: Implies(before(s, t), in_snapshot(n, s))))
+    do.rule("reached", joined(n, t, b))
+    do.set(batch, n, b, to=NOWHERE)
 
 
 # ---- Phase 1. Anybody may promise or vow at any time, so prepare and close are only hints. ----
@@ -382,7 +395,8 @@ def lose_disk(do: Step, n: Term) -> None:
     end_incarnation(do, n, FIRST_SLOT)
     do.set(forgetful, n)
     do.set(batch, n, to=NOWHERE)
-    do.set(compacted, n, to=False)
+    for kept_by_snapshot in (compacted, in_snapshot):
+        do.set(kept_by_snapshot, n, to=False)
 
 
 @step
@@ -394,7 +408,7 @@ def readmit(do: Step, n: Term, s: Term, r: Term, i: Term) -> None:
     """
     do.given(forgetful(n), ahead(log_end(n), i), logged(i))
     do.rule("caught_up", every(lambda t: Implies(before(t, s), committed(n, t))))
-    do.rule("holds_batches", every(lambda t, v, b: Implies(And(before(t, s), executes(n, t, v, b)), logged(batch(n, b)))))
+    do.rule("holds_batches", every(lambda t, v, b: Implies(And(before(t, s), executes(n, t, v, b)), Or(logged(batch(n, b)), in_snapshot(n, t)))))
     do.rule("dependent_slots", every(lambda t, v, r1, d: Implies(And(decision(t, v, r1, d), decides(n, d)), before(t, s))))
     do.rule("above_promises", every(lambda t, r1: Implies(bound(n, t, r1), lower(r1, r))))
     do.rule("above_own_ballots", every(lambda r1: Implies(And(prepared(r1), owner(r1) == n), lower(r1, r))))
@@ -448,9 +462,10 @@ THEOREMS = {
     # What a member executes follows from the decided entries alone.
     "all members execute the same batches in a slot": every(lambda n, s, v, b: Implies(
         knows(n, s, v), executes(n, s, v, b) == And(covers(v, b), Not(ordered_below(s, b))))),
+    "a batch executes in at most one slot": every(lambda n, s, v, m, t, w, b: Implies(And(executes(n, s, v, b), executes(m, t, w, b)), s == t)),
     # It also holds when all members have crashed, and none knows the entry.
-    "a quorum durably holds the batches that a slot executes": every(lambda s, v, r, d, m, b: Implies(decision(s, v, r, d), And(
+    "a quorum durably holds the batches that a slot executes, or a snapshot after them": every(lambda s, v, r, d, m, b: Implies(decision(s, v, r, d), And(
         deciders_epoch(d) == slot_epoch(s),
-        Implies(And(decides(m, d), covers(v, b), Not(ordered_below(s, b)), Not(forgetful(m))), durable(m, batch(m, b)))))),
+        Implies(And(decides(m, d), covers(v, b), Not(ordered_below(s, b)), Not(forgetful(m))), Or(durable(m, batch(m, b)), in_snapshot(m, s)))))),
     "a read sees all that was decided before it began": every(lambda x, s: Not(And(owed(x, s), missed(x, s)))),
 }

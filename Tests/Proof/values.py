@@ -1,4 +1,4 @@
-"""The specification's sorts as a run has them, and the two ways in which its check can end early."""
+"""The specification's sorts as a run has them, and the two ways in which a line can fail to be a step."""
 import functools
 from typing import NamedTuple, TypeAlias
 

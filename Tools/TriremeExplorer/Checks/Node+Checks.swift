@@ -144,9 +144,9 @@ extension Node {
 
     /// Nothing is lost here that the core does not know of, so that whatever ends it is the protocol's fault.
     func checkCore() {
-        if let fatal = core.fatal, !isReplaced { find("ends itself: \(fatal)") }
+        if let fatal = core.fatal, !isReplaced { find("ends itself: \(fatal.text)") }
         if core.isForgetful, !isForgetful {
-            find("considers itself non-voting: \(core.recalling.exposure?.sentence ?? "no reason")")
+            find("considers itself non-voting: \(core.recalling.exposure?.sentence.text ?? "no reason")")
         }
         for slot in snapshotSlot..<core.learner.commitIndex where core.decidedEntry(slot + 1) == nil {
             find("has slot \(core.learner.commitIndex) decided and does not know the entry of slot \(slot + 1)")

@@ -83,8 +83,7 @@ final class Node {
     }
     /// It has ended, because its member was removed or another machine has its place.
     var isReplaced: Bool {
-        guard let fatal = core.fatal else { return false }
-        return [Advice.replaced(id), Advice.removed(id), Advice.otherKind(id, isWitness: isWitness)].contains(fatal)
+        [.memberReplaced, .memberRemoved, .otherKind].contains(core.fatal?.cause)
     }
     /// No machine has had this number yet.
     var isAbsent: Bool { file == nil && id.index >= bounds.founders }
