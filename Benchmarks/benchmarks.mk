@@ -8,8 +8,8 @@
 #   make bench-pauses [ARGS="…"]    each site's own pause when another dies: in one shard, in home shards, with registers (root)
 #   make bench-byzantine [PARTS=…]  four members that need not trust each other: throughput, latency, failover, liars
 #   make bench-failover [ARGS="…"]  the longest gap when the sequencer is killed or stopped, over 15 runs
-#   make bench-quorums [ARGS="…"]   small second-phase quorums beside majorities
-#   make bench-votes [ARGS="…"]     votes to everybody first beside votes to the sequencer first, by number of members
+#   make bench-quorums [MEMBERS="…"] small second-phase quorums beside majorities
+#   make bench-votes [MEMBERS="…"] votes to everybody first beside votes to the sequencer first, by number of members
 #   make micro-bench [ARGS="…"]     the hot paths, one by one
 #   make micro-bench-check          the same against Benchmarks/Thresholds
 #   make bench-recovery [ARGS="…"]  a log of a gigabyte recovered, beside its disk
@@ -28,8 +28,8 @@
 #   make bench-compression [ARGS="…"]  throughput with compression beside that without: on slow links (root), on the disk, of random bytes
 #   make bench-exchange [SECONDS=N] orders a second and latencies of Examples/Exchange
 #   make bench-ledger [ARGS="ACCOUNTS TRANSFERS"]   a ledger with large tables beside one without, its snapshot and its restart
-#   make compare [ARGS="…"]         redis and etcd beside Trireme
-#   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   a bare program of the same work beside Trireme, by turns
+#   make compare [ARGS="…"]         redis beside Trireme
+#   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   the counts of bench-instructions beside those of a bare program of the same work
 
 .PHONY: bench-moves bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-pauses bench-byzantine bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
   bench-overload bench-yardstick bench-shards bench-c bench-typed bench-exchange build-ledger bench-ledger bench-encryption bench-remote bench-instructions bench-turns bench-check bench-block-requests bench-compression
@@ -77,10 +77,12 @@ bench-compression: build
 	Benchmarks/compare/compression $(ARGS)
 
 bench-quorums: build
-	Benchmarks/compare/quorums $(ARGS)
+	for replicas in $(or $(MEMBERS),5 7 9); do \
+	  $(BINARY) bench --replicas $$replicas --seconds 3 --versus "--quorums $$((replicas - 1)),2,$$(((replicas + 3) / 2))" $(ARGS) || exit; done
 
 bench-votes: build
-	Benchmarks/compare/votes $(ARGS)
+	for replicas in $(or $(MEMBERS),5 9 12 15); do \
+	  $(BINARY) bench --replicas $$replicas --durability memory --seconds 3 --gather-votes off --versus "--gather-votes on" $(ARGS) || exit; done
 
 bench-block-requests: build
 	Benchmarks/compare/block-requests $(ARGS)
@@ -128,5 +130,5 @@ micro-bench-check: setup
 compare: build test-setup
 	Benchmarks/compare/run $(ARGS)
 
-bench-yardstick: $(if $(YARDSTICK),build)
-	YARDSTICK="$(YARDSTICK)" Benchmarks/compare/yardstick $(ARGS)
+bench-yardstick: build
+	Benchmarks/compare/instructions --yardstick "$(or $(YARDSTICK),$(error name a program with YARDSTICK=))" $(ARGS)

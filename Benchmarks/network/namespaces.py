@@ -1,6 +1,6 @@
-"""Hosts of `trireme serve` in network namespaces, joined by delay-switch. Needs root. It removes what it has made."""
+"""Hosts of `trireme serve` in network namespaces, joined by delay-switch. Needs root. The namespaces end with the process."""
 
-import ctypes
+import contextlib
 import json
 import os
 import pathlib
@@ -9,9 +9,10 @@ import subprocess
 import time
 from typing import Any
 
+from topology import DelaySwitch, Namespace, hide_names
+
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 TRIREME = ROOT / ".build/release/trireme"
-CLONE_NEWNET = 0x40000000
 
 
 def is_possible() -> bool:
@@ -27,26 +28,20 @@ class Network:
 
     def __init__(self, folder: pathlib.Path) -> None:
         self.folder = folder
+        self._stack = contextlib.ExitStack()
+        self._ports: list[Namespace] = []
         self.prefix = f"trs{os.getpid()}"
         self.namespaces: list[str] = []
-        self.switch: subprocess.Popen[str] | None = None
+        self._switch: DelaySwitch | None = None
         self.hosts: dict[int, subprocess.Popen[bytes]] = {}
 
     def build(self, ports: int, delays: str, seed: int = 1) -> None:
-        subprocess.run(["cc", "-O2", "-o", self.folder / "switch", ROOT / "Benchmarks/network/delay-switch.c"], check=True)
-        devices = [f"{self.prefix}v{port}" for port in range(ports)]
-        self.switch = subprocess.Popen([self.folder / "switch", "-s", str(seed), delays, *devices], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        if self.switch.stdout is None or self.switch.stdout.readline() != "ready\n":
-            raise RuntimeError("the switch did not start")
-        for port, device in enumerate(devices):
-            namespace = f"{self.prefix}n{port}"
-            subprocess.run(["ip", "netns", "add", namespace], check=True)
-            self.namespaces.append(namespace)
-            # A burst of batches is longer than a TAP device's usual queue.
-            subprocess.run(["ip", "link", "set", device, "txqueuelen", "20000", "netns", namespace], check=True)
-            for change in (f"link set {device} name eth0", "link set lo up", "link set eth0 up",
-                           f"addr add {address(port)}/24 dev eth0", "route add 239.0.0.0/8 dev eth0"):
-                subprocess.run(["ip", "-n", namespace, *change.split()], check=True)
+        hide_names()
+        self._switch = DelaySwitch(self._stack, ports, delays, ["-s", str(seed)])
+        self.namespaces = [f"{self.prefix}n{port}" for port in range(ports)]
+        self._ports = [Namespace(self._stack, name) for name in self.namespaces]
+        for port, namespace in enumerate(self._ports):
+            self._switch.plug(namespace, port, address(port))
 
     def write_file(self, settings: dict[str, Any]) -> None:
         common = {"clusterID": secrets.token_hex(16), "interface": "eth0", "log": {"segmentMebibytes": 4, "segments": 12}}
@@ -77,17 +72,14 @@ class Network:
 
     def enter(self, port: int) -> None:
         """Puts the calling thread into a namespace."""
-        with open(f"/run/netns/{self.namespaces[port]}") as file:
-            if ctypes.CDLL(None).setns(file.fileno(), CLONE_NEWNET):
-                raise RuntimeError("a namespace cannot be entered")
+        self._ports[port].enter()
 
     def set_path(self, source: int, target: int, loss: int, delay: float) -> None:
         self.tell_switch(f"path {source} {target} {loss} 0 0 {delay}")
 
     def tell_switch(self, line: str) -> None:
-        if self.switch and self.switch.stdin:
-            self.switch.stdin.write(line + "\n")
-            self.switch.stdin.flush()
+        if self._switch:
+            self._switch.tell(line)
 
     def show_logs(self) -> None:
         for log in sorted(self.folder.glob("*.log")):
@@ -96,8 +88,4 @@ class Network:
     def remove(self) -> None:
         for host in list(self.hosts):
             self.kill(host)
-        if self.switch:
-            self.switch.terminate()
-            self.switch.wait()
-        for namespace in self.namespaces:
-            subprocess.run(["ip", "netns", "del", namespace])
+        self._stack.close()

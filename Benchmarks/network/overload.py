@@ -19,7 +19,7 @@ import subprocess
 import sys
 import time
 
-from switched import CLONE_NEWNET, LIBC, TRIREME, Cluster, Switch, address, set_command, wait_for
+from switched import TRIREME, Cluster, Switch, address, set_command, wait_for
 
 TIMEOUT_SECONDS = 2
 ATTEMPTS = 3
@@ -203,8 +203,7 @@ def run(name: str, megabits: int, seconds: float) -> bool:
             host.run("tc qdisc del dev eth0 root")
         hosts = Hosts(switch, 3, shards=[{"id": 0, "members": [0, 1, 2], "ranges": [0, 16383]}]) if ROWS[name].has_shards else Hosts(switch, 3)
         # The clients run on the first host, so that only the replicas use the links.
-        if LIBC.setns(switch.hosts[0].file, CLONE_NEWNET):
-            raise RuntimeError("a namespace cannot be entered")
+        switch.hosts[0].enter()
         return asyncio.run(measure(name, hosts, seconds))
 
 

@@ -6,9 +6,7 @@ so that a queued packet is no longer charged to its sender's socket. And only th
 No namespace has a name, so all of them go with the process.
 """
 
-import concurrent.futures
 import contextlib
-import ctypes
 import json
 import os
 import pathlib
@@ -22,16 +20,15 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterable
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
+
+from topology import Bridge, Namespace
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 TRIREME = os.environ.get("TRIREME", str(ROOT / ".build/release/trireme"))
-CLONE_NEWNET = 0x40000000
 TCP_CONGESTION = 13
-LIBC = ctypes.CDLL(None, use_errno=True)
 DEEP_QUEUE_BYTES = 1_000_000
 VALUE_BYTES = 10_000
-Result = TypeVar("Result")
 
 
 def wait_for(what: str, is_done: Callable[[], object], seconds: float = 30) -> None:
@@ -52,39 +49,12 @@ def address(host: int) -> str:
     return f"fd81::{host + 1}" if Family.is_v6 else f"10.81.0.{host + 1}"
 
 
+def new_socket(host: Namespace) -> socket.socket:
+    return host.new_socket(socket.AF_INET6 if Family.is_v6 else socket.AF_INET)
+
+
 def multicast_match() -> str:
     return "ip6 daddr ff15::/16" if Family.is_v6 else "ip daddr 239.0.0.0/8"
-
-
-def in_thread(work: Callable[[], Result]) -> Result:
-    """A thread may change its namespace without affecting the others."""
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        return pool.submit(work).result()
-
-
-class Namespace:
-    def __init__(self, stack: contextlib.ExitStack) -> None:
-        def make() -> int:
-            if LIBC.unshare(CLONE_NEWNET):
-                raise OSError(ctypes.get_errno(), "network namespaces need root")
-            return os.open("/proc/thread-self/ns/net", os.O_RDONLY)
-
-        self.file = in_thread(make)
-        stack.callback(os.close, self.file)
-        self.path = f"/proc/{os.getpid()}/fd/{self.file}"
-        self.prefix = ["nsenter", f"--net={self.path}"]
-        self.run("ip link set lo up")
-
-    def run(self, *lines: str, text: str | None = None) -> str:
-        return "".join(subprocess.run(self.prefix + line.split(), input=text, text=True, check=True, stdout=subprocess.PIPE).stdout for line in lines)
-
-    def new_socket(self) -> socket.socket:
-        def make() -> socket.socket:
-            if LIBC.setns(self.file, CLONE_NEWNET):
-                raise OSError(ctypes.get_errno(), "a namespace cannot be entered")
-            return socket.socket(socket.AF_INET6 if Family.is_v6 else socket.AF_INET)
-
-        return in_thread(make)
 
 
 class Switch(contextlib.ExitStack):
@@ -92,13 +62,12 @@ class Switch(contextlib.ExitStack):
 
     def __init__(self, hosts: int, megabits: int, queue_bytes: int = DEEP_QUEUE_BYTES) -> None:
         super().__init__()
-        self.bridge = Namespace(self)
-        self.bridge.run("ip link add br0 type bridge mcast_snooping 0", "ip link set br0 promisc on up")
+        self.bridge = Bridge(self)
         self.hosts: list[Namespace] = []
         for number in range(hosts):
             host = self.add_host()
-            self.bridge.run(f"ip link add p{number} type veth peer name eth0 netns {host.path}", f"ip link set p{number} master br0 up")
-            host.run(f"ip addr add {address(number)}" + ("/64 dev eth0 nodad" if Family.is_v6 else "/24 dev eth0"), "ip link set eth0 gso_max_segs 1 up")
+            self.bridge.plug(host, number, address(number))
+            host.run("ip link set eth0 gso_max_segs 1")
             self.shape(number, megabits, queue_bytes)
 
     def add_host(self) -> Namespace:
@@ -184,7 +153,7 @@ class Cluster:
         return sum(self.status(host).get(counter, 0) for host in self.processes)
 
     def connect(self, host: int) -> socket.socket:
-        connection = self.switch.enter_context(self.switch.hosts[host].new_socket())
+        connection = self.switch.enter_context(new_socket(self.switch.hosts[host]))
         connection.settimeout(60)
         connection.connect((address(host), self.port))
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -249,10 +218,10 @@ class TCPFlows(Traffic):
     def __init__(self, switch: Switch, pairs: Iterable[tuple[int, int]], control: str = "cubic") -> None:
         super().__init__(switch)
         for source, target in pairs:
-            with switch.hosts[target].new_socket() as listener:
+            with new_socket(switch.hosts[target]) as listener:
                 listener.bind((address(target), 0))
                 listener.listen()
-                sender = switch.hosts[source].new_socket()
+                sender = new_socket(switch.hosts[source])
                 sender.setsockopt(socket.IPPROTO_TCP, TCP_CONGESTION, control.encode())
                 sender.connect(listener.getsockname())
                 self.repeat(listener.accept()[0], lambda receiver: len(receiver.recv(65536, socket.MSG_WAITALL)))

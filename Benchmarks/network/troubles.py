@@ -3,13 +3,12 @@
 import contextlib
 import dataclasses
 import socket
-import subprocess
-import tempfile
 import threading
 import time
 from typing import Any
 
-from switched import ROOT, Cluster, Switch, address, set_command, wait_for
+from switched import Cluster, Switch, address, set_command, wait_for
+from topology import DelaySwitch
 
 DISTANT = 2
 
@@ -19,24 +18,16 @@ class DistantSwitch(Switch):
 
     def __init__(self, near_milliseconds: float, distant_milliseconds: float) -> None:
         super().__init__(0, 0)
-        program = self.enter_context(tempfile.TemporaryDirectory()) + "/switch"
-        subprocess.run(["cc", "-O2", "-o", program, ROOT / "Benchmarks/network/delay-switch.c"], check=True)
-        self.process = self.enter_context(subprocess.Popen(
-            [*self.bridge.prefix, program, "0", "t0", "t1", "t2"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True))
-        self.callback(self.process.kill)
-        if self.process.stdout is None or self.process.stdout.readline() != "ready\n":
-            raise RuntimeError("the switch did not start: it needs /dev/net/tun")
+        self._delays = DelaySwitch(self, 3, "0")
         for number in range(3):
-            host = self.add_host()
-            self.bridge.run(f"ip link set t{number} txqueuelen 20000 netns {host.path}")
-            host.run(f"ip link set t{number} name eth0", f"ip addr add {address(number)}/24 dev eth0", "ip link set eth0 up")
+            self._delays.plug(self.add_host(), number, address(number))
         self.route(near_milliseconds, distant_milliseconds)
 
     def route(self, near_milliseconds: float, distant_milliseconds: float, loss_percent: float = 0) -> None:
         """Sets the round trips between the near hosts and to the distant one, and the loss on the way to the distant one."""
         for source, target in ((source, target) for source in range(3) for target in range(3) if source != target):
             round_trip = distant_milliseconds if DISTANT in (source, target) else near_milliseconds
-            print("path", source, target, loss_percent if target == DISTANT else 0, 0, 0, round_trip / 2, file=self.process.stdin, flush=True)
+            self._delays.tell(f"path {source} {target} {loss_percent if target == DISTANT else 0} 0 0 {round_trip / 2}")
 
 
 @dataclasses.dataclass

@@ -9,7 +9,8 @@ import shutil
 import subprocess
 import sys
 
-from switched import TRIREME, Namespace, wait_for
+from switched import TRIREME, wait_for
+from topology import Namespace
 
 WORK = pathlib.Path(sys.argv[1])
 NAMES = WORK / "hosts"

@@ -3,38 +3,13 @@
 has_namespaces || skip_all "root, iproute2 and network namespaces"
 PREFIX=trs$$
 SUBNET=10.77.0
-HOSTS=0
-# The names go first; the namespaces follow when the last process in them has ended.
-end_network() {
-    local status=$? host
-    set +e
-    for host in $(seq $HOSTS); do ip netns del "${PREFIX}n$host" 2>/dev/null; done
-    ip netns del "${PREFIX}s" 2>/dev/null
-    (exit $status)
-    clean_up
-}
-trap end_network EXIT
 
-# plug HOST [MTU]: its interface eth0, with SUBNET.HOST, at the port pHOST of the bridge.
-plug() {
-    local host=$1 name=${PREFIX}n$1 mtu=${2:-1500}
-    ip -n "${PREFIX}s" link add "p$host" mtu "$mtu" type veth peer name eth0 mtu "$mtu" netns "$name"
-    ip -n "${PREFIX}s" link set "p$host" master br0 up
-    ip -n "$name" addr add "$SUBNET.$host/24" dev eth0
-    ip -n "$name" link set eth0 up
-}
-# hosts COUNT [MTU]: the bridge lies in a namespace, too.
+# hosts COUNT [MTU]: host N is the namespace ${PREFIX}nN, with SUBNET.N on eth0. That is at the port pN of the bridge br0 in ${PREFIX}s.
 hosts() {
-    local host
-    HOSTS=$1
-    ip netns add "${PREFIX}s"
-    ip -n "${PREFIX}s" link add br0 type bridge mcast_snooping 0
-    ip -n "${PREFIX}s" link set br0 up
-    for host in $(seq "$HOSTS"); do
-        ip netns add "${PREFIX}n$host"
-        ip -n "${PREFIX}n$host" link set lo up
-        plug "$host" "${2:-}"
-    done
+    local said
+    exec {said}< <(exec setpriv --pdeathsig TERM python3 -B "$ROOT/Benchmarks/network/topology.py" "$PREFIX" "$1" "${2:-1500}" "$SUBNET")
+    CHILDREN+=($!)
+    read -r -u "$said" || die "the namespaces cannot be made"
 }
 # on HOST COMMAND…
 on() { ip netns exec "${PREFIX}n$1" "${@:2}"; }

@@ -3,17 +3,17 @@
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 has_namespaces || skip_all "root, iproute2 and network namespaces"
-left() { (ip netns list; ip -o link show) | grep -oE "tri$1(n|v|br)[0-9]*" || true; }
+# A namespace without a name lasts only while a process is in it, and every process of a run names this test's folder.
+left() { pgrep -af -- "$WORK" || true; }
 
 run() {
     "$ROOT/Benchmarks/network/run" --seconds 2 --warmup 2 --log 128 --data "$WORK" --json "$WORK/result.json" "$@" >"$WORK/network.log" 2>&1 &
-    local pid=$!
-    wait $pid || die "network $*: exit code $?"
+    wait $! || die "network $*: exit code $?"
     grep -q '"agreement": true' "$WORK/result.json" || die "network $*: no agreement"
     for key in linkGigabitsPerSecond orderedGigabitsPerSecond limitGigabitsPerSecond ratio lossPercent; do
         grep -q "\"$key\"" "$WORK/result.json" || die "network $*: the report has no $key"
     done
-    [ -z "$(left $pid)" ] || die "network $*: this was left: $(left $pid)"
+    [ -z "$(left)" ] || die "network $*: this was left: $(left)"
     say "network $*: $(sed -n 's/^network //p' "$WORK/network.log")"
 }
 run --mtu 9000
@@ -25,10 +25,10 @@ rm -f "$WORK/network.log"
 pid=$!
 CHILDREN+=($pid)
 eventually 30 grep -q 'commands/s   p50' "$WORK/network.log" || die "the run to be interrupted never began"
-[ -n "$(left $pid)" ] || die "a run without namespaces"
+[ -n "$(left)" ] || die "a run without processes"
 kill -TERM $pid
 status=0
 wait $pid || status=$?
 [ $status = 143 ] || die "an interrupted run ended with code $status instead of 143"
-[ -z "$(left $pid)" ] || die "an interrupted run left $(left $pid)"
+[ -z "$(left)" ] || die "an interrupted run left $(left)"
 say "network, interrupted: ended, nothing left"

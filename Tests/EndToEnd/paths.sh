@@ -68,7 +68,10 @@ say "paths: multicast stopped, the longest wait was $gap ms; it is used again"
 # The interface is made anew: it has another number, and no groups.
 renew() {
     ip -n "${PREFIX}n1" link del eth0
-    plug 1
+    ip -n "${PREFIX}s" link add p1 type veth peer name eth0 netns "${PREFIX}n1"
+    ip -n "${PREFIX}s" link set p1 master br0 up
+    ip -n "${PREFIX}n1" addr add "$SUBNET.1/24" dev eth0
+    ip -n "${PREFIX}n1" link set eth0 up
 }
 renew
 serving 1 2 3
