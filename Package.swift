@@ -54,8 +54,10 @@ let base = layer(
     module("TriremeStateMachine"),
     module("TriremeWire", "CTriremeMemory", "TriremeStateMachine"),
     .target(name: "CTriremeMemory"),
-    module("TriremeRequests", "TriremeConfiguration", "TriremeStateMachine", "TriremeWire"),
-    module("TriremeTransactions", "TriremeConfiguration", "TriremeRequests", "TriremeStateMachine", "TriremeWire"),
+    module("TriremeRequests", "TriremeConfiguration", "TriremeCore", "TriremeStateMachine", "TriremeWire"),
+    module(
+        "TriremeTransactions", "TriremeConfiguration", "TriremeCore", "TriremeRequests", "TriremeStateMachine",
+        "TriremeWire"),
     module("TriremeSchema", "TriremeConfiguration", "TriremeStateMachine", "TriremeTransactions", "TriremeWire"),
     module("TriremeRegisters", "TriremeConfiguration", "TriremeCore", "TriremeWire"),
     module("TriremeText", "TriremeConfiguration"))
@@ -95,14 +97,16 @@ let api = layer(
 let remote = layer(
     "Sources/Remote",
     module(
-        "TriremeClientProtocol", "CTriremeSockets", "TriremeConfiguration", "TriremeRequests", "TriremeTyped",
+        "TriremeClientProtocol", "CTriremeSockets", "TriremeConfiguration", "TriremeCore", "TriremeRequests",
+        "TriremeTyped",
         "TriremeWire", tls),
     module(
         "TriremeClient", "CTriremeMemory", "CTriremeSockets", "TriremeClientProtocol", "TriremeConfiguration",
-        "TriremeRegisters",
+        "TriremeCore", "TriremeRegisters",
         "TriremeRequests", "TriremeStateMachine", "TriremeTyped", "TriremeWire", tls),
     module(
-        "TriremeServer", "CTrireme", "CTriremeSockets", "Trireme", "TriremeClientProtocol", "TriremeExecution",
+        "TriremeServer", "CTrireme", "CTriremeSockets", "Trireme", "TriremeClientProtocol", "TriremeCore",
+        "TriremeExecution",
         "TriremeRuntime", access),
     .target(name: "CTriremeSockets"))
 
@@ -111,7 +115,8 @@ let sharding = layer(
     "Sources/Sharding",
     module(
         "TriremeShards", "CTrireme", "CTriremeSockets", "Trireme", "TriremeClient", "TriremeClientProtocol",
-        "TriremeControl", "TriremeExecution", "TriremePlacement", "TriremeRuntime", "TriremeServer", "TriremeStorage",
+        "TriremeControl", "TriremeCore", "TriremeExecution", "TriremePlacement", "TriremeRuntime", "TriremeServer",
+        "TriremeStorage",
         "TriremeText", "TriremeWire",
         encryption, logging))
 
@@ -152,7 +157,8 @@ let keyValue = layer(
     "Sources/KeyValue",
     module("TriremeKeyValue", "CTrireme", "Trireme", "TriremeClient"),
     module(
-        "TriremeRESP", "CTrireme", "Trireme", "TriremeAccess", "TriremeClient", "TriremeKeyValue", "TriremeRuntime",
+        "TriremeRESP", "CTrireme", "Trireme", "TriremeAccess", "TriremeClient", "TriremeCore", "TriremeEncryption",
+        "TriremeKeyValue", "TriremeRuntime",
         logging, nioSSL, nio("NIOCore"), nio("NIOPosix"), nio("NIOTLS")))
 
 /// libtrireme.so, libtrireme-testing.so and their headers.
@@ -160,9 +166,9 @@ let bindings = layer(
     "Sources/Bindings",
     module(
         "TriremeCAPI", "CCallbackGate", "COlderGlibc", "CTriremeAPI", "Trireme", "TriremeClient",
-        "TriremeClientProtocol", "TriremeExecution",
+        "TriremeClientProtocol", "TriremeCore", "TriremeExecution",
         "TriremeRuntime", "TriremeServer", "TriremeShards", admin, logging),
-    module("TriremeCTesting", "CTriremeAPI", "Trireme", "TriremeCAPI", "TriremeTesting"),
+    module("TriremeCTesting", "CTriremeAPI", "Trireme", "TriremeCAPI", "TriremeCore", "TriremeTesting"),
     .target(name: "CTriremeAPI"),
     .target(name: "CCallbackGate"),
     .target(name: "COlderGlibc"))
@@ -248,6 +254,7 @@ let benchmarks = layer(
 let tests = layer(
     "Tests",
     module("FoundationStandIn"),
+    module("TestSupport"),
     module("ScriptedStorage", "TriremeCore", "TriremeStorage"),
     executable("acknowledged-writes", "TriremeSimulator", path: "EndToEnd/AcknowledgedWrites"),
     executable("typed-service", "TriremeAdmin", "TriremeServer", "TriremeShards", path: "EndToEnd/TypedService"),
@@ -261,7 +268,7 @@ let tests = layer(
     suite("TriremeWireTests", "CAllocations", "FoundationStandIn", "TriremeStateMachine", "TriremeWire"),
     suite("TriremeShardsTests", "TriremeClientProtocol", "TriremeShards"),
     suite(
-        "TriremeByzantineTests", "TriremeByzantine", "TriremeByzantineCore", "TriremeByzantineSimulator",
+        "TriremeByzantineTests", "TestSupport", "TriremeByzantine", "TriremeByzantineCore", "TriremeByzantineSimulator",
         "TriremeEncryption", "TriremeStorage",
         logging),
     suite("TriremeClientTests", "TriremeClient", "TriremeClientProtocol"),
@@ -275,18 +282,19 @@ let tests = layer(
         "TriremeRuntimeTests", "CTrireme", "ScriptedStorage", "TriremeCore", "TriremeRuntime", "TriremeStorage",
         "TriremeTransport"),
     suite(
-        "TriremeTests", "CTrireme", "CTriremeAPI", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeCAPI",
+        "TriremeTests", "CTrireme", "CTriremeAPI", "TestSupport", "Trireme", "TriremeAccess", "TriremeAdmin",
+        "TriremeCAPI",
         "TriremeClient",
         "TriremeClientProtocol", "TriremeCore", "TriremeExecution", "TriremeMetrics", "TriremeReports",
         "TriremeRuntime", "TriremeServer", "TriremeShards", "TriremeStorage", metrics),
     suite(
-        "TriremeServiceTests", "CTrireme", "Trireme", "TriremeByzantine", "TriremeByzantineCore",
+        "TriremeServiceTests", "CTrireme", "TestSupport", "Trireme", "TriremeByzantine", "TriremeByzantineCore",
         "TriremeByzantineSimulator", "TriremeAccess", "TriremeAdmin", "TriremeBench",
         "TriremeBenchSuite", "TriremeClient", "TriremeClientProtocol", "TriremeCore", "TriremeEncryption",
         "TriremeExecution", "TriremeKeyValue", "TriremeRESP", "TriremeRuntime", "TriremeStorage", "TriremeTransport",
         logging, nioSSL, nio("NIOCore"), nio("NIOEmbedded")),
     suite(
-        "TriremeAdminTests", "Trireme", "TriremeAccess", "TriremeAdmin", nio("NIOCore"), nio("NIOHTTP1"),
+        "TriremeAdminTests", "TestSupport", "Trireme", "TriremeAccess", "TriremeAdmin", nio("NIOCore"), nio("NIOHTTP1"),
         nio("NIOPosix")),
     suite(
         "TriremeCLITests", "Trireme", "TriremeAdmin", "TriremeCLI", "TriremeCLISupport", "TriremeCommands",
@@ -365,6 +373,17 @@ let package = Package(
 // `make quick` and the engine's stages. SwiftPM links all test targets into one bundle, so the only way to build fewer is to declare fewer.
 if let wanted = Context.environment["TRIREME_TEST_TARGETS"]?.split(whereSeparator: \.isWhitespace), !wanted.isEmpty {
     package.targets.removeAll { $0.isTest && !wanted.contains($0.name[...]) }
+}
+
+// Programs that were written against the releases. They see only what is public: `Tests/Compatibility/run swift`.
+if Context.environment["TRIREME_RELEASED"] != nil {
+    for name in ["ApiSurface", "Consortium", "Evolving", "Services", "Sites"] {
+        let products = ["", "Byzantine", "Client", "Server", "Shards", "Testing"].map { "Trireme" + $0 }
+        package.targets.append(
+            .executableTarget(
+                name: "Released" + name, dependencies: products.map { .target(name: $0) } + [logging],
+                path: "Tests/Compatibility/Swift/Sources/" + name, packageAccess: false))
+    }
 }
 
 // Everything in it is built with libFuzzer's counters: `make fuzz`.

@@ -79,9 +79,7 @@ TEST(crc32c, pieces_and_combination_give_the_whole) {
     for (int round = 0; round < 300; round++) {
         size_t cut = harness_random(&state) % (sizeof data + 1);
         uint32_t first = trm_crc32c(0, data, cut);
-        uint32_t second = trm_crc32c(0, data + cut, sizeof data - cut);
         CHECK_EQUAL(trm_crc32c(first, data + cut, sizeof data - cut), whole);
-        CHECK_EQUAL(trm_crc32c_combine(first, second, sizeof data - cut), whole);
     }
 }
 

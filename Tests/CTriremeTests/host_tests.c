@@ -30,7 +30,7 @@ typedef struct seen {
 
 static void look_around(void *argument) {
     seen *s = argument;
-    s->cpu = trm_current_cpu();
+    s->cpu = sched_getcpu();
     pthread_getname_np(pthread_self(), s->name, sizeof s->name);
     sigset_t blocked;
     pthread_sigmask(SIG_BLOCK, NULL, &blocked);
@@ -111,7 +111,7 @@ TEST(host, an_unusable_processor_is_refused) {
 TEST(host, the_main_thread_pins_and_unpins) {
     int last[1024], count = trm_cpu_list(last, 1024);
     REQUIRE(trm_thread_pin(last[count - 1]) == 0);
-    CHECK_EQUAL(trm_current_cpu(), last[count - 1]);
+    CHECK_EQUAL(sched_getcpu(), last[count - 1]);
     CHECK_EQUAL(trm_cpu_count(), count);  // of the process, not of the thread
     CHECK_EQUAL(trm_thread_pin(-1), 0);
     cpu_set_t mask;

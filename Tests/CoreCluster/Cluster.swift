@@ -82,7 +82,7 @@ final class Cluster {
         switch fatal {
         case Advice.replaced(node.id): replaced.insert(node.id)
         case Advice.removed(node.id): removed.insert(node.id)
-        default: return fail("replica \(node.id): \(fatal)")
+        default: return fail("replica \(node.id): \(fatal.text)")
         }
         crash(node.id.index)
     }

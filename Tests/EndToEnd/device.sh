@@ -89,7 +89,7 @@ for id in 0 1 2; do stop $id; done
 "$TRIREME" recover --from 0 --config cluster.json rescue --accept-loss >recover.log 2>&1 || die "recover failed"
 devices lost /dev/null "${LOOPS[1]}" "${LOOPS[2]}"
 "$TRIREME" recover --from 0 --config lost.json snapshot-only --accept-loss >lost.log 2>&1 || die "recover fails without the device"
-CLUSTER=$(grep -oP '\\1\K[0-9a-f]{32}' recover.log) devices cluster "${LOOPS[@]}"
+CLUSTER=$(grep -oP '"clusterID": ?"\K[0-9a-f]{32}' recover.log) devices cluster "${LOOPS[@]}"
 rm -r 0 1 2
 refused "holds a log of replica 0" restore --config cluster.json --replica 0 --data 0 rescue
 for id in 0 1 2; do

@@ -5,10 +5,14 @@ set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 DIR=$WORK
 cd "$WORK"
-file old ', "partitions": 3, "log": {"segmentMebibytes": 4, "segments": 8}'
+# As after an installation, the cluster file and its key are in a folder of their own.
+file old ', "partitions": 3, "keyFile": "cluster.key", "log": {"segmentMebibytes": 4, "segments": 8}'
+mkdir etc
+mv old.json etc
+"$TRIREME" keygen etc/cluster.key >keygen.log
 for id in 0 1 2; do
     : >"old-$id.log"
-    launch "$id" "old-$id.log" "$TRIREME" serve --config old.json --replica $id --data old/$id --format
+    launch "$id" "old-$id.log" "$TRIREME" serve --config etc/old.json --replica $id --data old/$id --format
 done
 answers() { [ "$(redis-cli -p "$1" set probe 1 2>&1)" = OK ]; }
 for id in 0 1 2; do eventually 60 answers $((BASE_PORT + id)) || die "the old cluster does not answer"; done
@@ -25,7 +29,7 @@ kill -9 "${PIDS[0]}" "${PIDS[1]}"
 wait "${PIDS[0]}" "${PIDS[1]}" 2>/dev/null || true
 rm -rf old/0
 mv old/1 found-again
-recover() { "$TRIREME" recover --from old/2 --config old.json "$@" >recover.log 2>&1; }
+recover() { "$TRIREME" recover --from old/2 --config etc/old.json "$@" >recover.log 2>&1; }
 
 ! recover || die "the directory of a running replica is taken"
 grep -q 'a replica runs in it' recover.log || die "a running replica: $(cat recover.log)"
@@ -64,7 +68,7 @@ kill -TERM "${PIDS[1]}"
 wait "${PIDS[1]}" || true
 ! "$TRIREME" serve --config new.json --replica 1 --data found-again >stranger.log 2>&1 || die "an old member starts with the new file"
 grep -q 'belongs to cluster' stranger.log || die "an old member with the new file: $(cat stranger.log)"
-"$TRIREME" serve --config old.json --replica 1 --data found-again >stranger.log 2>&1 &
+"$TRIREME" serve --config etc/old.json --replica 1 --data found-again >stranger.log 2>&1 &
 CHILDREN+=($!)
 refused() { [ "$("$TRIREME" status --json old/new-0 | sed -n 's/^ *"droppedCluster": \([0-9]*\),*/\1/p')" -gt 0 ]; }
 eventually 30 refused || die "the new cluster takes an old member's datagrams"

@@ -3,6 +3,7 @@ import Foundation
 import NIOCore
 import NIOPosix
 import Synchronization
+import TestSupport
 import Testing
 import Trireme
 import TriremeAccess
@@ -154,7 +155,7 @@ import TriremeAdmin
         // The other two members never start.
         var configuration = Configuration(
             clusterID: .random(), members: (0..<3).map { .init(id: $0, address: "127.0.0.1") }, interface: "lo",
-            group: .init(address: "239.77.2.2", port: 19_600 + UInt16(getpid() % 20) * 20), durability: .memory)
+            group: .init(address: "239.77.2.2", port: TestPorts.take()), durability: .memory)
         (configuration.tls, configuration.usersFile) = (here.tls(), here.users)
         let replica = try await Replica(
             configuration, id: 0, dataDirectory: here.users + "-data", format: true, stateMachine: Idle())

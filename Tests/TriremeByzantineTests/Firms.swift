@@ -50,7 +50,6 @@ final class Firms: Sendable {
         }
         func log(event: LogEvent) { take(event.message.description) }
     }
-    private static let nextPort = Atomic(26_000)
 
     let folder = "/var/tmp/trireme-firms-\(UUID().uuidString)"
     let configuration: Configuration
@@ -61,7 +60,7 @@ final class Firms: Sendable {
         var configuration = Configuration(
             clusterID: .random(), members: (0..<count).map { .init(id: $0, address: "127.0.0.\($0 + 1)") },
             interface: "lo",
-            group: .init(port: UInt16(Self.nextPort.add(100, ordering: .relaxed).oldValue)))
+            group: .init(port: TestPorts.takeHundred()))
         (configuration.batchBytes, configuration.segments, configuration.segmentMebibytes) = (4_096, 8, count / 3)
         configuration.refuseAfterMilliseconds = 60_000
         for id in 0..<count {
@@ -71,7 +70,10 @@ final class Firms: Sendable {
         }
         self.configuration = configuration
     }
-    deinit { try? FileManager.default.removeItem(atPath: folder) }
+    deinit {
+        TestPorts.giveBackHundred(configuration.group.port)
+        try? FileManager.default.removeItem(atPath: folder)
+    }
 
     func start<Service: ReplicatedService>(
         _ id: Int, _ service: sending Service = Accounts(), format: Bool = false, joins: Bool = false,
@@ -98,14 +100,6 @@ final class Firms: Sendable {
     }
 
     func hasLogged(_ words: String) -> Bool { lines.withLock { $0.contains { $0.contains(words) } } }
-}
-
-func eventually(_ holds: () async throws -> Bool, sourceLocation: SourceLocation = #_sourceLocation) async throws {
-    let end = ContinuousClock.now + .seconds(60)
-    while try await !holds() {
-        try #require(.now < end, sourceLocation: sourceLocation)
-        try await Task.sleep(for: .milliseconds(10))
-    }
 }
 
 /// The message of the error that `body` throws.

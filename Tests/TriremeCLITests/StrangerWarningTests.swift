@@ -7,7 +7,7 @@ import TriremeAdmin
     static let now: UInt64 = 1_800_000_000 * second
 
     static func warning(_ counters: [String: UInt64]) -> String? {
-        StrangerWarning.line("replica 0", { counters[$0] ?? 0 }, now: now)
+        StrangerWarning.line("replica 0", { counters[$0] ?? 0 }, now: now)?.text
     }
 
     @Test func theAddressAndTheMemberAreNamed() throws {

@@ -7,7 +7,7 @@ import TriremeConfiguration
     @Test func theChangelogBeginsWithThisVersion() throws {
         let path = URL(fileURLWithPath: #filePath + "/../../../CHANGELOG.md").standardized
         let heading = try String(contentsOf: path, encoding: .utf8).split(separator: "\n").first { $0.hasPrefix("## ") }
-        #expect(heading == "## \(TriremeVersion.text)")
+        #expect(heading == "## \(TriremeVersion.text)" || heading == "## Unreleased (\(TriremeVersion.text))")
         #expect(TriremeVersion.text.wholeMatch(of: /\d+\.\d+\.\d+/) != nil)
     }
 }

@@ -1,4 +1,4 @@
-// The connection to a bench daemon: who is admitted, and which frames are refused.
+// The connection to a bench daemon: who is admitted.
 import CTrireme
 import Foundation
 import Glibc
@@ -25,10 +25,10 @@ import TriremeEncryption
     private func meet(daemon: BenchToken, controller: BenchToken) async -> (daemon: String, controller: String) {
         let (one, other) = socketPair()
         let served = onThreadOfItsOwn {
-            try HostConnection(one, peer: "the controller").challenge(daemon, milliseconds: 300_000)
+            try HostConnection(one, peer: "the controller").admit(daemon, milliseconds: 300_000)
         }
         let asked = onThreadOfItsOwn {
-            try HostConnection(other, peer: "the daemon").answerChallenge(controller, milliseconds: 300_000)
+            try HostConnection(other, peer: "the daemon").meetDaemon(controller, milliseconds: 300_000)
         }
         return (await served.value, await asked.value)
     }
@@ -50,64 +50,24 @@ import TriremeEncryption
         #expect(await meet(daemon: tokens[0], controller: tokens[1]) == ("", ""))
         for other in [token, tokens[2]] {
             let different = await meet(daemon: tokens[0], controller: other)
-            #expect(different.daemon == "the controller does not hold the token of this daemon")
-            #expect(different.controller.hasPrefix("the daemon refuses this run: it has another token"))
+            #expect(
+                different.daemon.contains("token") && different.controller.hasPrefix("the daemon has another token"))
         }
     }
 
-    @Test(arguments: [true, false]) func anOlderReleaseIsNamed(asDaemon: Bool) {
+    @Test func anOlderDaemonIsNamed() {
         let (mine, theirs) = socketPair()
         defer { close(theirs) }
-        var older = HostFrames(peer: "")
-        let sent = older.encode(.proof, Cryptography.randomBytes(asDaemon ? 32 : 64))
-        write(theirs, sent, sent.count)
-        let said = refusal {
-            let connection = HostConnection(mine, peer: "it")
-            try (asDaemon ? connection.answerChallenge : connection.challenge)(token, 0)
-        }
-        #expect(said.hasPrefix("it runs an older release"))
-        var answer = [UInt8](repeating: 0, count: 512)
-        let count = read(theirs, &answer, 512)
-        let text = String(decoding: answer[..<count], as: UTF8.self)
-        #expect(asDaemon ? text == "\0\0\0\0\u{9}" : text.contains("it runs a newer release"))
+        write(theirs, [32, 0, 0, 0, 1] + Cryptography.randomBytes(32), 37)
+        #expect(refusal { try HostConnection(mine, peer: "it").meetDaemon(token, milliseconds: 0) }.contains("older"))
     }
 
-    private func end(_ side: BenchProof.Side, challenges: [UInt8] = [1]) -> HostFrames {
-        var frames = HostFrames(peer: "it")
-        frames.encrypt(as: side, token, challenges: challenges)
-        return frames
-    }
-    /// The bodies that a daemon takes from these bytes, and then "refused" if it ends the connection.
-    private func taken(_ bytes: [UInt8]) -> [String] {
-        var daemon = end(.daemon)
-        daemon.receive(bytes)
-        var bodies: [String] = []
-        do {
-            while let frame = try daemon.next() { bodies.append(String(decoding: frame.body, as: UTF8.self)) }
-        } catch {
-            bodies.append("refused")
-        }
-        return bodies
-    }
-
-    @Test func onlyTheNextFrameOfThisConnectionIsTaken() {
-        let text = Array("the first".utf8)
-        var controller = end(.controller)
-        let (first, second) = (controller.encode(.message, text), controller.encode(.page, []))
-        #expect(!first.contains(text))
-        #expect(taken(first + second) == ["the first", ""])
-        #expect(taken(first + first) == ["the first", "refused"])
-        #expect(taken(second + first) == ["refused"])
-        // Its own frame, one of another connection, and plaintext.
-        for var other in [end(.daemon), end(.controller, challenges: [2]), HostFrames(peer: "")] {
-            #expect(taken(other.encode(.message, text)) == ["refused"])
-        }
-        let padding = [UInt8](repeating: 0, count: 70_000)
-        for index in first.indices {
-            var changed = first
-            changed[index] ^= 1
-            #expect(taken(changed + padding) == ["refused"])
-            #expect(taken(Array(first[..<index])) == [])
-        }
+    @Test func aHelloInPlaintextAdmitsNobody() throws {
+        let (mine, theirs) = socketPair()
+        let intruder = HostConnection(theirs, peer: "the daemon")
+        try intruder.send(.hello, [])
+        let said = refusal { try HostConnection(mine, peer: "it").admit(token, milliseconds: 0) }
+        #expect(said == "it has not proved that it holds the token")
+        withExtendedLifetime(intruder) {}
     }
 }

@@ -12,7 +12,7 @@ let exampleKeyFile: String = "# comment\n2 aes-256-gcm " + String(repeating: "01
 private let keys: KeyFile = try! KeyFile(text: exampleKeyFile, path: "key")
 let exampleEncryptedBackup: [UInt8] =
     Array("TRME\u{1}\0\u{2}\0\(keys.newest.fingerprint)".utf8) + [UInt8](repeating: 7, count: 100)
-let exampleDaemonFrames: [UInt8] = [64, 0, 0, 0, 1] + Array("trireme2".utf8) + [UInt8](repeating: 7, count: 56)
+let exampleDaemonFrames: [UInt8] = [0, 0, 0, 0, 10] + [UInt8](repeating: 7, count: 56)
 
 /// A socket from which these bytes can be read, and then its end. What is written to it is never read.
 private func withSocket(holding bytes: [UInt8], _ body: (Int32) -> Void) {
@@ -40,18 +40,12 @@ func takeKeyFile(_ bytes: [UInt8]) {
     precondition(file.secrets.count <= KeyRing.secretsMaximum && file.newest.fingerprint.count == 8)
 }
 
-/// As the answer to a challenge, as a challenge, as a frame's body, and in place of an encrypted frame.
+/// As what a controller sends, and as what a daemon sends.
 func takeDaemonFrames(_ bytes: [UInt8]) {
     let token = BenchToken(keys)
-    for part in [HostConnection.challenge, HostConnection.answerChallenge] {
+    for part in [HostConnection.admit, HostConnection.meetDaemon] {
         withSocket(holding: bytes) { socket in
             precondition((try? part(HostConnection(dup(socket), peer: "input"))(token, 0)) == nil)
         }
     }
-    var (sender, receiver) = (HostFrames(peer: "daemon"), HostFrames(peer: "controller"))
-    sender.encrypt(as: .controller, token, challenges: [1])
-    receiver.encrypt(as: .daemon, token, challenges: [1])
-    receiver.receive(sender.encode(.page, bytes) + bytes)
-    precondition((try? receiver.next())?.body == bytes)
-    precondition((try? receiver.next()) == nil)
 }

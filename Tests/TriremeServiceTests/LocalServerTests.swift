@@ -2,6 +2,7 @@
 import Foundation
 import Logging
 import Synchronization
+import TestSupport
 import Testing
 import TriremeRESP
 
@@ -183,7 +184,7 @@ struct LocalServerTests {
             let client = try Socket(port: server.port)
             client.send("SET a 1\r\nGET a\r\n")
             shutdown(client.descriptor, shutWriting)
-            while replica.pendingCommands < 2 { try await Task.sleep(for: .milliseconds(1)) }
+            try await eventually { replica.pendingCommands >= 2 }
             // The event loop has seen the end by the time that it has answered others twice.
             for _ in 0..<2 { _ = try run("redis-cli", ["-p", "\(server.port)", "PING"]) }
             replica.pause(false)
@@ -243,9 +244,9 @@ struct LocalServerTests {
         Thread.detachNewThread {
             asked.output = try? run("redis-cli", ["-p", "\(server.port)", "SET", "a", "1"]).output
         }
-        while replica.pendingCommands == 0 { try await Task.sleep(for: .milliseconds(5)) }
+        try await eventually { replica.pendingCommands != 0 }
         replica.stop()
-        while asked.output == nil { try await Task.sleep(for: .milliseconds(5)) }
+        try await eventually { asked.output != nil }
         #expect(asked.output!.hasPrefix("UNKNOWN the replica stopped before it learned whether"))
         let after = try run("redis-cli", ["-p", "\(server.port)", "SET", "a", "1"]).output
         #expect(after.hasPrefix("TRYAGAIN this replica takes no commands now"))

@@ -51,7 +51,7 @@ final class FakeParticipant: Participant {
     var statusAt: UInt64 = 0
     var commitIndex: UInt64 = 0
     var executedSlot: UInt64 = 0
-    var failure: String?
+    var failure: Sentence?
     var role: ParticipantRole { birth.replica.index == 0 ? .sequencer : .follower }
     var promise: Ballot { Ballot(epoch: 1, round: 1, owner: ReplicaID(0)) }
     var oldestEntry: UInt64 { 1 }

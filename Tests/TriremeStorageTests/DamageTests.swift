@@ -89,7 +89,8 @@ struct DamageTests {
                 let isMeant = record.map { at - $0.at < $0.meaningful } ?? false
                 let (content, refusal) = found(damaged)
                 if let refusal {
-                    #expect(isMeant && refusal.code == .damaged && refusal.message.contains(Advice.forgottenMember))
+                    #expect(
+                        isMeant && refusal.code == .damaged && refusal.message.contains(Advice.forgottenMember.text))
                     #expect(
                         record?.header.kind != .batch || at < record!.at + 512, "a payload of a batch can be repaired")
                     outcomes["said"]! += 1
@@ -132,7 +133,8 @@ struct DamageTests {
             if lost.nonzeroBitCount <= 2 {
                 #expect(refusal == nil && content == whole)
             } else {
-                #expect(refusal?.code == .tooFewSuperblocks && refusal?.message.contains(Advice.lostDirectory) == true)
+                #expect(
+                    refusal?.code == .tooFewSuperblocks && refusal?.message.contains(Advice.lostDirectory.text) == true)
             }
         }
     }
@@ -281,7 +283,7 @@ struct DamageTests {
         disk.flip(.segment(0), at: 3 * 4_096 + 10)
         let recovered = Recovered()
         var again = try open(disk, recovered)
-        let saysSo = again.isForgetful && again.recovery.loss?.contains("votes do not count") == true
+        let saysSo = again.isForgetful && again.recovery.loss?.text.contains("votes do not count") == true
         #expect(saysSo)
         #expect(recovered.content == [.item(promise(7)), .batch(1), .batch(2)])
         let second = again.generation

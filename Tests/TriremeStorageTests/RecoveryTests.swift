@@ -130,7 +130,7 @@ struct RecoveryTests {
         disk.flip(.segment(0), at: 130)
         let refusal = found(disk).refusal
         #expect(refusal?.code == .damaged)
-        #expect(refusal?.message.contains(Advice.forgottenMember) == true)
+        #expect(refusal?.message.contains(Advice.forgottenMember.text) == true)
     }
 
     @Test("damage is found however far behind the voucher lies, in another segment too")

@@ -4,7 +4,7 @@ import Synchronization
 import Testing
 import Trireme
 
-@Suite struct AgentTests {
+@Suite(.timeLimit(.minutes(5))) struct AgentTests {
     private final class Seen: Sendable {
         let lines = Mutex<[String]>([])
         var all: [String] { lines.withLock { $0 } }
@@ -41,14 +41,14 @@ import Trireme
             // The second one needs a further call, for which no new data comes.
             for _ in 0..<2 { _ = withUnsafeBytes(of: 1) { write(outside, $0.baseAddress, 8) } }
             for place in 1...2 {
-                try await waitUntil { recv(outside, &word, 8, Int32(MSG_DONTWAIT)) == 8 }
+                try await eventually { recv(outside, &word, 8, Int32(MSG_DONTWAIT)) == 8 }
                 #expect(word == 2 * round + place)
             }
         }
         agent.stop()
         close(socket)
         // The replica has let the socket go.
-        try await waitUntil { recv(outside, &word, 8, Int32(MSG_DONTWAIT)) == 0 }
+        try await eventually { recv(outside, &word, 8, Int32(MSG_DONTWAIT)) == 0 }
         #expect(agent.hasEnded)
     }
 
@@ -63,7 +63,7 @@ import Trireme
             }
             client.collect { seen.add("\($0) \($1)") }
         }
-        try await waitUntil { seen.all.count == 2 }
+        try await eventually { seen.all.count == 2 }
         #expect(seen.all == ["9 reply(5)", "9 answer(5)"])
     }
 
@@ -93,7 +93,7 @@ import Trireme
                     try? client.submitReads($0, each: 9, stride: 16, tag: UInt64(sent))
                 } ?? 0
         }
-        try await waitUntil { !seen.all.isEmpty }
+        try await eventually { !seen.all.isEmpty }
         #expect(seen.all == ["200000"])
     }
 
@@ -116,7 +116,7 @@ import Trireme
             }
             sent += UInt64(taken ?? 0)
         }
-        try await waitUntil { !seen.all.isEmpty }
+        try await eventually { !seen.all.isEmpty }
         #expect(seen.all == ["done"])
     }
 
@@ -129,7 +129,7 @@ import Trireme
             client.collect { if case .unknown = $1 { seen.add("unknown \($0)") } }
             if client.isLastCall { seen.add("last") }
         }
-        try await waitUntil { seen.all == ["sent"] }
+        try await eventually { seen.all == ["sent"] }
         if endsReplica { cluster.stop(0) } else { agent.stop() }
         #expect(seen.all == ["sent", "unknown 3", "last"] && agent.hasEnded)
     }
@@ -148,10 +148,10 @@ import Trireme
                 seen.add("\(error.code == .unavailable)")
             }
         }
-        try await waitUntil { !seen.all.isEmpty }
+        try await eventually { !seen.all.isEmpty }
         for id in 1...2 { cluster.stop(id) }
         seen.add("stopped")
-        try await waitUntil { seen.all.count == 3 }
+        try await eventually { seen.all.count == 3 }
         #expect(seen.all.last == "true")
     }
 
@@ -164,12 +164,12 @@ import Trireme
         let agent = try replica.startAgent { client in
             repeat { usleep(11_000) } while client.isLastCall && seen.all.isEmpty
         }
-        try await waitUntil { lines.texts.withLock { $0.contains { $0.contains(/agent: one call took \d\d+ ms/) } } }
+        try await eventually { lines.texts.withLock { $0.contains { $0.contains(/agent: one call took \d\d+ ms/) } } }
         await replica.stop(within: .milliseconds(100))
         agent.stop()
         #expect(!agent.hasEnded)
         seen.add("go on")
-        try await waitUntil { !replica.raw.host.isLeftBehind }
+        try await eventually { !replica.raw.host.isLeftBehind }
     }
 
     @Test func wrongStartsAreRefused() async throws {

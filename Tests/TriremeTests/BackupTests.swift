@@ -120,8 +120,11 @@ import Trireme
         for id in 0..<3 { try await old.start(id, format: true) }
         for account in 1...20 { _ = try await old.replicas[account % 3]!.submit(command(UInt64(account), 5)) }
         #expect(try await balance(20, at: old.replicas[2]!) == 5)
-        // Until its disk has that, too.
-        try await Task.sleep(for: .milliseconds(300))
+        // Its disk has that, too, once it has a later command: all three members hold this one.
+        _ = try await old.replicas[2]!.submit(command(21, 0), durability: .quorumPlus(1))
+        try await eventually {
+            try old.replicas[2]!.counter("logDurableIndex") == old.replicas[2]!.counter("logAppendedIndex")
+        }
         let (last, file) = (old.directory + "/2", old.directory + "/rescue")
         @Sendable func recover(
             _ configuration: Configuration, from directory: String, accepting isAccepted: Bool = true

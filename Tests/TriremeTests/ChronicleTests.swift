@@ -104,7 +104,7 @@ private func wellReport() -> ReplicaReport {
         // Clients are refused by now, for the same cause.
         (report.readiness, report.obstacle) = (.undecided, .promises)
         #expect(lines(report, after: 1) == [.warning("election: \(report.reason)")])
-        #expect(report.reason.hasSuffix("the other members' disks, or for the network"))
+        #expect(report.reason.text.hasSuffix("the other members' disks, or for the network"))
     }
     @Test mutating func aOneWayLinkAndASlowMemberAreNamedOnceTheyLast() {
         _ = lines(wellReport())

@@ -113,8 +113,8 @@ private func lonely() async throws -> (TestCluster, Replica) {
             do { try client.wait() } catch { return (error as? TriremeError)?.code }
             return nil
         }
-        while !isWaiting.load(ordering: .acquiring) { try await Task.sleep(for: .milliseconds(1)) }
-        try await Task.sleep(for: .milliseconds(20))
+        try await eventually { isWaiting.load(ordering: .acquiring) }
+        try await eventually { try replica.counter("ownCommands") == 1 }
         replica.stop()
         #expect(try await code == .outcomeUnknown)
     }
@@ -151,7 +151,7 @@ private func lonely() async throws -> (TestCluster, Replica) {
         let (cluster, replica) = try await lonely()
         defer { cluster.stop(0) }
         let task = Task { await code { _ = try await replica.submit(command(1, 1)) } }
-        try await Task.sleep(for: .milliseconds(50))
+        try await eventually { try replica.counter("ownCommands") == 1 }
         task.cancel()
         #expect(await task.value == .outcomeUnknown)
     }
@@ -213,10 +213,11 @@ private func lonely() async throws -> (TestCluster, Replica) {
         let replica = cluster.replicas[0]!
         let large = [UInt8](repeating: 1, count: 10_000)
         let patient = Task { try await replica.submit(command(5, 1)) }
+        try await eventually { try replica.counter("ownCommands") == 1 }
         let impatient = (0..<100).map { _ in Task { await code { _ = try await replica.submit(large) } } }
-        try await Task.sleep(for: .milliseconds(50))
-        let last = Task { try await replica.submit(command(5, 1)) }
-        try await Task.sleep(for: .milliseconds(20))
+        // The window has room for a few of them.
+        try await eventually { try replica.counter("ownCommands") > 1 }
+        let last = Task.immediate { try await replica.submit(command(5, 1)) }
         for task in impatient { task.cancel() }
         var codes = Set<TriremeError.Code?>()
         for task in impatient { codes.insert(await task.value) }

@@ -37,7 +37,7 @@ private struct Sum: StateMachine {
         try await replica.submit([amount]).withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
     }
     private func status(of replica: Replica, where fits: (ReplicaStatus) -> Bool) async throws -> ReplicaStatus {
-        while !fits(replica.status) { try await Task.sleep(for: .milliseconds(10)) }
+        try await eventually { fits(replica.status) }
         return replica.status
     }
     private func refusal(_ body: () async throws -> Void) async -> String {
@@ -62,9 +62,10 @@ private struct Sum: StateMachine {
         let found = try await status(of: replicas[2]) { $0.divergence != nil }
         #expect(found.divergence?.firstUnequalSlot == found.executedSlot && replicas[0].status.divergence == nil)
         #expect(try await add(1, at: replicas[2]) == 106)
-        while await refusal({ try await replicas[0].resync() }).contains("no majority") {
-            try await Task.sleep(for: .milliseconds(10))
-        }
+        try await eventually { await !refusal { try await replicas[0].resync() }.contains("no majority") }
+        let file = cluster.directory + "/backup"
+        #expect(await refusal { try await replicas[2].backup(to: file) }.contains("another member"))
+        #expect(try await replicas[2].backup(to: file, allowStale: true).dispute != nil)
         #expect(await refusal { try await replicas[0].resync() }.contains("resync replica 2 instead"))
         #expect(await refusal { try await replicas[0].resync(from: 2) }.contains("resync that replica instead"))
         try await replicas[2].resync()

@@ -29,9 +29,6 @@ import TriremeAdmin
     private func json<Value: Decodable>(_: Value.Type, _ path: String, _ address: String) async throws -> Value {
         try JSONDecoder().decode(Value.self, from: Data(try #require(await get(path, address)).utf8))
     }
-    private func until(_ holds: () async throws -> Bool) async throws {
-        while try await !holds() { try await Task.sleep(for: .milliseconds(20)) }
-    }
     private func started(members: Int = 1) async throws -> TestCluster {
         let cluster = TestCluster(members: members)
         for id in 0..<members { try await cluster.start(id, format: true) }
@@ -49,9 +46,11 @@ import TriremeAdmin
         #expect(await get("/", admin.address)?.contains("<title>Trireme</title>") == true)
         for path in ["/page.css", "/page.js", "/cluster"] { #expect(await get(path, admin.address) != nil) }
         #expect(await get("/healthz", admin.address) == "ok\n")
-        try await until { await get("/readyz", admin.address) == "ready\n" }
-        try await until { await get("/metrics", admin.address)?.contains("\ntrireme_own_commands_total 1\n") == true }
-        try await until { try await json(Status.self, "/status", admin.address).events?.isEmpty == false }
+        try await eventually { await get("/readyz", admin.address) == "ready\n" }
+        try await eventually {
+            await get("/metrics", admin.address)?.contains("\ntrireme_own_commands_total 1\n") == true
+        }
+        try await eventually { try await json(Status.self, "/status", admin.address).events?.isEmpty == false }
         await admin.stop()
     }
 
@@ -59,7 +58,7 @@ import TriremeAdmin
         let cluster = try await started(members: 3)
         let first = try await cluster.replicas[0]!.serveAdmin(on: "127.0.0.1:0")
         let second = try await cluster.replicas[1]!.serveAdmin(on: "127.0.0.1:0")
-        try await until {
+        try await eventually {
             let members = try await json(Cluster.self, "/cluster", first.address).members
             return members[1].status?.replica == 1 && members[2].reason.hasPrefix("heard")
         }
@@ -123,9 +122,9 @@ import TriremeAdmin
         let cluster = try await started()
         let admin = try await cluster.replicas[0]!.serveAdmin(on: "127.0.0.1:0")
         cluster.replicas[0] = nil
-        try await until { await get("/healthz", admin.address) == nil }
+        try await eventually { await get("/healthz", admin.address) == nil }
         #expect(try await json(Status.self, "/status", admin.address).reason == "it has ended")
-        try await until { (try? await cluster.start(0)) != nil }
+        try await eventually { (try? await cluster.start(0)) != nil }
         // The directory belongs to another replica now.
         #expect(try await json(Status.self, "/status", admin.address).isReady == false)
         await admin.stop()
@@ -134,6 +133,6 @@ import TriremeAdmin
     @Test func aServerThatNobodyRefersToFreesItsPort() async throws {
         let cluster = try await started()
         let address = try await cluster.replicas[0]!.serveAdmin(on: "127.0.0.1:0").address
-        try await until { (try? await cluster.replicas[0]!.serveAdmin(on: address)) != nil }
+        try await eventually { (try? await cluster.replicas[0]!.serveAdmin(on: address)) != nil }
     }
 }

@@ -124,34 +124,42 @@ private final class Counter: PartitionedStateMachine {
         #expect(await refusal { _ = try await start(Misbehaving(newestVersion: 2)) }?.code == .invalidConfiguration)
     }
 
-    /// Whoever adds a flag to a message has to add its translation.
-    @Test func noMessageOfTheLibraryKeepsAFlagOrACommand() throws {
+    /// A flag or a command in a message has to be a `Phrase`, so that an embedder gets its own call instead.
+    @Test func noMessageOfTheLibrarySpellsAFlagOrACommand() throws {
         let sources = URL(fileURLWithPath: #filePath + "/../../../Sources").standardized.path
-        var checked = 0
+        // These go only to the `trireme` command, or are about its tools, which an embedder's operator runs too.
+        let others =
+            #/(blkdiscard|wipefs|blockdev)( --[a-z]+)+|onlyCommand\(".*"\)|\.command\(".*", swift|--lane.*--batch|asks for trireme member readmit/#
+        var phrases = 0
         for module in ["API/Trireme", "API/TriremeControl", "Core/TriremeCore", "Sharding/TriremeShards/Disks"]
             + ["Runtime", "Storage", "Transport"].map({ "Engine/Trireme" + $0 })
         {
             for file in try FileManager.default.subpathsOfDirectory(atPath: "\(sources)/\(module)")
-            where file.hasSuffix(".swift") && !["Host/Wording.swift", "Host/CrashReport.swift"].contains(file) {
-                // These answer the `trireme` command, also in an embedder's process.
-                guard !file.hasPrefix("Control/") else { continue }
-                // A message may go on in the next line.
+            where file.hasSuffix(".swift")
+                && !["Sentences/", "Control/", "Host/BackupPlace"].contains(where: file.hasPrefix)
+            {
                 let text = try String(contentsOfFile: "\(sources)/\(module)/\(file)", encoding: .utf8)
-                for line in text.replacingOccurrences(of: "\"\n *\\+ \"", with: "", options: .regularExpression).split(
-                    separator: "\n")
+                phrases += text.components(separatedBy: "\\(.").count - 1
+                for line in text.split(separator: "\n")
                 where (line.contains("--") || line.contains("trireme ")) && line.contains("\"") && !line.contains("//")
                 {
-                    checked += 1
-                    // An embedder's operator runs the system's programs as they are.
-                    let own = line.replacing(/(blkdiscard|wipefs|blockdev)( --[a-z]+)+/, with: "")
-                    let translated = Wording.library().of(String(own))
-                    #expect(
-                        !translated.contains(/--[a-z]|trireme (serve|member|backup|restore|recover)/),
-                        "\(file): \(translated)")
+                    let own = line.replacing(others, with: "")
+                    #expect(!own.contains(/--[a-z]|trireme (serve|member|backup|restore|recover)/), "\(file): \(line)")
                 }
             }
         }
-        #expect(checked > 20)
+        #expect(phrases > 50)
+    }
+
+    @Test func aPathThatLooksLikeAdviceStaysAsItIs() async throws {
+        let cluster = TestCluster(members: 1)
+        let path = cluster.directory + "/trireme backup --format log.segments"
+        let error = await #expect(throws: TriremeError.self) {
+            _ = try await Replica(cluster.configuration, id: 0, dataDirectory: path, stateMachine: Counter())
+        }
+        #expect(error?.message.contains(path) == true && error?.message.contains("once with format: true") == true)
+        let forC = error?.sentence.worded(.c).text
+        #expect(forC?.contains(path) == true && forC?.contains("once with TRIREME_FORMAT") == true)
     }
 
     // MARK: Comforts
@@ -200,7 +208,7 @@ private final class Counter: PartitionedStateMachine {
         defer { log.close() }
         // The journal needs this lock.
         lines.texts.withLock { _ in for number in 0..<ReplicaLog.backlog + 5 { log.tell(.info("\(number)")) } }
-        try await waitUntil { !lines.containing("5 lines were dropped").isEmpty }
+        try await eventually { !lines.containing("5 lines were dropped").isEmpty }
         #expect(lines.texts.withLock { $0.dropLast() }.elementsEqual((0..<ReplicaLog.backlog).map { "info: \($0)" }))
     }
 }

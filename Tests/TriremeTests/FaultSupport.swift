@@ -83,7 +83,7 @@ final class Account {
                 while !isAnswered, !isUnknown {
                     if client.poll(unknown: { _ in isUnknown = true }, take) > 0 { break }
                     if let failure = host.failure {
-                        refusals.append(failure)
+                        refusals.append(failure.text)
                         return balance
                     }
                     guard Date() < end else {
@@ -95,7 +95,7 @@ final class Account {
                 if isUnknown { unknown += 1 } else { acknowledged += amount }
             }
         } catch {
-            if let failure = host.failure { refusals.append(failure) } else { refusals.append("\(error)") }
+            if let failure = host.failure { refusals.append(failure.text) } else { refusals.append("\(error)") }
         }
         return balance
     }

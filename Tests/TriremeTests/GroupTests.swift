@@ -150,7 +150,7 @@ extension CommandOutcomes {
                 contentsOf: repeatElement("a", count: 500), timeout: isCancelled ? nil : .milliseconds(200))
         }
         if isCancelled {
-            try await Task.sleep(for: .milliseconds(200))
+            try await eventually { try replica.raw.counter("ownCommands") > 0 }
             task.cancel()
         }
         let codes = await task.value.codes
@@ -165,7 +165,7 @@ extension CommandOutcomes {
         try await cluster.start(0, format: true, Misbehaving())
         let (replica, all) = (cluster.replicas[0]!, commands(0..<500))
         async let outcomes = replica.submit(contentsOf: all)
-        try await Task.sleep(for: .milliseconds(50))
+        try await eventually { try replica.counter("ownCommands") > 0 }
         replica.stop()
         let codes = await outcomes.codes
         #expect(codes.count == 500 && Set(codes.drop { $0 == .outcomeUnknown }) == [.stopped])

@@ -4,9 +4,6 @@ import Testing
 import Trireme
 
 @Suite(.serialized, .timeLimit(.minutes(5))) struct GrowthTests {
-    private func until(_ holds: () -> Bool) async throws {
-        while !holds() { try await Task.sleep(for: .milliseconds(10)) }
-    }
     /// On a busy machine a member may look absent for a moment, and every change may be repeated.
     private func repeating<Value>(_ change: () async throws -> Value) async throws -> Value {
         while true {
@@ -24,7 +21,7 @@ import Trireme
             ? try await Replica(witnessOf: configuration, id: id, dataDirectory: directory, joins: true)
             : try await Replica(configuration, id: id, dataDirectory: directory, joins: true, stateMachine: Counter())
         cluster.replicas[id] = joined
-        try await until {
+        try await eventually {
             joined.status.isReady && joined.members.contains { $0.id == id && $0.role == role && !$0.isJoining }
         }
         return joined
@@ -60,14 +57,14 @@ import Trireme
         #expect(unanswered?.message.contains("witness") == true)
         await #expect(throws: TriremeError.self) { try await witness.snapshot() }
         // This replica may enter the epoch in which the witness votes after the witness itself.
-        try await until { learner.host.board.report.quorums?.members == 3 }
+        try await eventually { learner.host.board.report.quorums?.members == 3 }
         #expect(try await learner.submit([0], durability: .quorumPlus(1)) == [3])
 
         try await repeating { try await witness.setQuorums(.init(phase1: 3, classic: 2, fast: 2), force: true) }
         try await repeating {
             try await founder.removeMember(0, quorums: .init(phase1: 2, classic: 2, fast: 2), force: true)
         }
-        try await until { founder.failure != nil && learner.members.map(\.id) == [1, 2] }
+        try await eventually { founder.failure != nil && learner.members.map(\.id) == [1, 2] }
         #expect(founder.failure?.contains("member 0 was removed") == true)
         #expect(try await learner.submit([0]) == [4])
         #expect(!learner.metrics.flatMap(\.samples).contains { $0.labels.contains(.init("member", "0")) })

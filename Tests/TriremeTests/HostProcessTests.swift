@@ -83,12 +83,12 @@ private struct ThreadNames: LogHandler {
                     }
                 }
                 for await status in replica.statusChanges where status.isReady { break }
-                try await waitUntil { ThreadNames.names.withLock { !$0.isEmpty } }
+                try await eventually { ThreadNames.names.withLock { !$0.isEmpty } }
                 // The kernel's workers of a ring follow its thread.
                 let pinned = try threads().filter { $0.cpus == "\(cpu)" && !$0.name.hasPrefix("iou-") }.map(\.name)
                 print("pinned: \(pinned), logging: \(ThreadNames.names.withLock { $0 })")
                 replica.stop()
-                try await waitUntil { (try? threads())?.contains { $0.name == "trireme-log" } == false }
+                try await eventually { (try? threads())?.contains { $0.name == "trireme-log" } == false }
             }
             let said = String(decoding: child?.standardOutputContent ?? [], as: UTF8.self)
             #expect(said.contains(#"pinned: ["trireme-0"], logging: ["trireme-log"]"#))

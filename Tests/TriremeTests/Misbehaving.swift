@@ -91,8 +91,3 @@ extension Client {
 extension Journal.Lines {
     func containing(_ text: String) -> [String] { texts.withLock { $0.filter { $0.contains(text) } } }
 }
-
-/// Waits until something holds. The suite's time limit ends a wait in vain.
-func waitUntil(_ holds: () -> Bool) async throws {
-    while !holds() { try await Task.sleep(for: .milliseconds(5)) }
-}

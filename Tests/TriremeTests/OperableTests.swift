@@ -47,7 +47,7 @@ import TriremeControl
         try await cluster.start(0)
         weak let ended = former
         former = nil
-        while ended != nil { try await Task.sleep(for: .milliseconds(10)) }
+        try await eventually { ended == nil }
         #expect(await file(at: directory) != nil)
     }
 }

@@ -88,7 +88,7 @@ private struct Sluggish: StateMachine {
             }
         }
         #expect(error?.code == (kind == "read" ? .unavailable : .notSubmitted))
-        try await waitUntil { replica.host.clients.refusedByOverload > 0 }
+        try await eventually { replica.host.clients.refusedByOverload > 0 }
         withExtendedLifetime(cluster) {}
     }
 

@@ -13,7 +13,7 @@ import TriremeRuntime
         for id in 0..<3 { try await cluster.start(id, format: true) }
         let counters = try CountersReader(path: cluster.directory + "/0/counters")
         func count(_ name: String) -> UInt64 { counters.entries.first { $0.name == name }?.value ?? 0 }
-        while count("waits") <= count("turns") + 50 { try await Task.sleep(for: .milliseconds(10)) }
+        try await eventually { count("waits") > count("turns") + 50 }
     }
 
     /// Nothing wakes a reactor that polls: it has to see datagrams and commands by itself.

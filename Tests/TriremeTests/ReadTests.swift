@@ -105,7 +105,7 @@ private func number(_ reply: [UInt8]) -> UInt64 { reply.withUnsafeBytes { $0.loa
         #expect(number(try await replica.read([254], .local)) > 0, "a local read takes the time that there is")
         cluster.replicas[1] = try await Replica(
             cluster.configuration, id: 1, dataDirectory: "\(cluster.directory)/1", partition: { _ in Counters() })
-        while await error({ try await replica.read([7]) }) != nil { try await Task.sleep(for: .milliseconds(10)) }
+        try await eventually { await error({ try await replica.read([7]) }) == nil }
         #expect(number(try await replica.read([7])) == 1)
     }
 

@@ -70,7 +70,7 @@ import Trireme
             told.finish()
         }
         _ = try await replica.submit([])
-        try await waitUntil { cluster.replicas[0]!.status.level >= 4 }
+        try await eventually { cluster.replicas[0]!.status.level >= 4 }
         try await cluster.replicas[0]!.replace(2, force: true)
         var reasons: [String] = []
         for await error in errors { reasons.append(error.message) }

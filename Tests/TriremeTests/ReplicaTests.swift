@@ -65,7 +65,7 @@ private func balance(_ reply: [UInt8]) -> Int64 {
         for round in 1...1_500 { _ = try await cluster.replicas[round % 2]!.submit(command(7, 1)) }
         cluster.stop(2)
         try await cluster.start(2)
-        while cluster.replicas[2]!.status.role == .observer { try await Task.sleep(for: .milliseconds(10)) }
+        try await eventually { cluster.replicas[2]!.status.role != .observer }
         cluster.stop(0)
         let reply = try await cluster.replicas[2]!.submit(command(7, 1))
         #expect(balance(reply) == 1_501)

@@ -116,7 +116,7 @@ extension Client {
         let (replies, errors) = client.endings()
         #expect(
             (31...35).contains(replies.count) && errors == Array(repeating: .replyDropped, count: 200 - replies.count))
-        try await waitUntil { replica.host.clients.budget?.chargedBytes == 0 }
+        try await eventually { replica.host.clients.budget?.chargedBytes == 0 }
         var (taken, lost) = (0, 0)
         while taken < 100 {
             taken += try client.submit(100 - taken)
@@ -218,7 +218,7 @@ extension Client {
         let (retried, largest) = (other.endings(), machines[1].meter.largestBuffer.load(ordering: .relaxed))
         #expect(first.replies.count == 40 && retried.replies == first.replies.filter { $0[0] % 2 == 1 })
         #expect(largest < 3 << 20)
-        try await waitUntil {
+        try await eventually {
             let kept = cluster.replicas.values.map {
                 $0.metrics.first { $0.name == "trireme_session_reply_bytes" }?.samples[0].value ?? 0
             }

@@ -85,9 +85,6 @@ private func word(_ reply: [UInt8], _ number: Int = 0) -> UInt64 {
         do { _ = try await body() } catch { return (error as? TriremeError)?.code }
         return nil
     }
-    private func wait(until isDone: () -> Bool) async throws {
-        while !isDone() { try await Task.sleep(for: .milliseconds(2)) }
-    }
 
     @Test func aRetryHasTheFirstOutcomeAtEveryReplicaAndAfterARestart() async throws {
         var replicas = try await start()
@@ -142,7 +139,7 @@ private func word(_ reply: [UInt8], _ number: Int = 0) -> UInt64 {
         let replicas = try await start()
         let closed = try await replicas[0].openSession()
         for counter in 0..<2 as Range<UInt8> { _ = try await closed.submit([counter, 1]) }
-        try await wait { notes.allSatisfy { $0.fired.withLock { $0.count == 2 } } }
+        try await eventually { notes.allSatisfy { $0.fired.withLock { $0.count == 2 } } }
         let fired = notes.map { $0.fired.withLock { $0.sorted { $0.due < $1.due } } }
         #expect(fired.allSatisfy { $0.map(\.moment) == fired[0].map(\.moment) })
         #expect(fired[0].allSatisfy { $0.moment.timestamp >= $0.due })
@@ -150,7 +147,7 @@ private func word(_ reply: [UInt8], _ number: Int = 0) -> UInt64 {
         try await closed.close()
         try await closed.close()
         let idle = try await replicas[1].openSession(idle: .milliseconds(10))
-        try await wait { notes.allSatisfy { $0.ended.withLock { $0.count == 4 } } }
+        try await eventually { notes.allSatisfy { $0.ended.withLock { $0.count == 4 } } }
         for ended in notes.map({ $0.ended.withLock { $0 } }) {
             #expect(ended.count { $0 == (closed.id.number, .closed) } == 2)
             #expect(ended.count { $0 == (idle.id.number, .expired) } == 2)

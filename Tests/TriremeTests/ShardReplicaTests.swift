@@ -18,11 +18,11 @@ import TriremeRuntime
     }
     /// Returns when a replica has sent at most five statuses in half a second. It sends a hundred unless it rests.
     private func awaitRest(in directory: String) async throws {
-        var before: UInt64
-        repeat {
-            before = try counter("statusesSent", in: directory)
+        try await eventually {
+            let before = try counter("statusesSent", in: directory)
             try await Task.sleep(for: .milliseconds(500))
-        } while try counter("statusesSent", in: directory) > before + 5
+            return try counter("statusesSent", in: directory) <= before + 5
+        }
     }
 
     @Test func aShardAtRestTakesCommandsAndRequestsAndOutlivesItsSequencer() async throws {
@@ -33,7 +33,7 @@ import TriremeRuntime
         _ = try await first.submit(deposit)
         try await awaitRest(in: cluster.directory + "/0")
         let request = first.host.askForSnapshot()
-        while first.host.board.report.snapshotRequest < request { try await Task.sleep(for: .milliseconds(5)) }
+        try await eventually { first.host.board.report.snapshotRequest >= request }
         try await awaitRest(in: cluster.directory + "/0")
         let sequencer = try #require(first.host.board.report.sequencer)
         let other = try #require(cluster.replicas[(sequencer + 1) % 3])

@@ -2,13 +2,16 @@
 import Foundation
 import Trireme
 import TriremeExecution
+import TriremeReports
 import TriremeServer
 
 /// A cluster in temporary directories, on ports of its own.
 final class TestCluster {
     var configuration: Configuration
     let directory: String
-    var replicas: [Int: Replica] = [:]
+    var replicas: [Int: Replica] = [:] {
+        didSet { for (id, replica) in replicas where oldValue[id] !== replica { replica.watch() } }
+    }
     /// Replicas without the layer for tasks.
     private(set) var bare: [Int: ReplicaHost] = [:]
     var listeners: [Int: ClientListener] = [:]
@@ -69,5 +72,14 @@ final class TestCluster {
     func stop(_ id: Int) {
         replicas.removeValue(forKey: id)?.stop()
         bare.removeValue(forKey: id)?.stop()
+    }
+}
+
+extension Replica {
+    /// A wait that fails shows this replica's status.
+    func watch() { WatchedReplicas.add { [weak self] in self.map { "\($0.dataDirectory): \($0.status)" } } }
+
+    func counter(_ name: String) throws -> UInt64 {
+        try CountersReader(path: dataDirectory + "/counters").entries.first { $0.name == name }?.value ?? 0
     }
 }

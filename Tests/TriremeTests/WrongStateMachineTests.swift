@@ -34,7 +34,7 @@ import TriremeRuntime
         #expect(CallNotes.stuckCall(in: cluster.directory + "/0")?.call.kind == .apply)
         switches.isBlocking.store(false, ordering: .relaxed)
         #expect(Misbehaving.tag(of: try await reply.value) == 5)
-        try await waitUntil { replica.status.isReady && !lines.containing("has returned from apply").isEmpty }
+        try await eventually { replica.status.isReady && !lines.containing("has returned from apply").isEmpty }
         #expect(lines.counts(every: .seconds(30)).contains(lines.containing("has not returned from apply").count))
     }
 
@@ -45,7 +45,7 @@ import TriremeRuntime
         let replica = try await start(cluster)
         var client = try replica.client()
         let reply = Task { try await replica.submit(Misbehaving.command(.block)) }
-        try await waitUntil { replica.status.reason?.contains("has not returned") == true }
+        try await eventually { replica.status.reason?.contains("has not returned") == true }
         try client.submit(Misbehaving.command(.add).span.bytes, tag: 1)
         await replica.stop(within: .milliseconds(10))
         #expect(await #expect(throws: TriremeError.self) { try await reply.value }?.code == .outcomeUnknown)
@@ -69,7 +69,7 @@ import TriremeRuntime
             let file = cluster.directory + "/backup"
             switches.failingPiece.store(piece, ordering: .relaxed)
             _ = try await replica.submit(Misbehaving.command(.add, 7))
-            try await waitUntil {
+            try await eventually {
                 replica.status.executedSlot == replica.status.decidedSlot && replica.status.executedSlot > 0
             }
             for _ in 0..<2 {
@@ -108,11 +108,11 @@ import TriremeRuntime
         let cluster = TestCluster(members: 1)
         let replica = try await start(cluster)
         _ = try await replica.submit(Misbehaving.command(.add))
-        try await waitUntil { replica.status.executedSlot > 0 }
+        try await eventually { replica.status.executedSlot > 0 }
         switches.failingPiece.store(0, ordering: .relaxed)
         await #expect(throws: TriremeError.self) { try await replica.snapshot() }
         switches.failingPiece.store(-1, ordering: .relaxed)
-        try await waitUntil { !lines.containing("after the one before had failed").isEmpty }
+        try await eventually { !lines.containing("after the one before had failed").isEmpty }
     }
 
     @Test func aRestoreThatIsStuckAtTheStartIsLogged() async throws {
@@ -124,7 +124,7 @@ import TriremeRuntime
         switches.blocksRestore.store(true, ordering: .relaxed)
         let watcher = Task {
             defer { switches.blocksRestore.store(false, ordering: .relaxed) }
-            try await waitUntil { !lines.containing("has not returned from restore").isEmpty }
+            try await eventually { !lines.containing("has not returned from restore").isEmpty }
         }
         defer { watcher.cancel() }
         _ = try await start(cluster, format: false)
@@ -147,7 +147,7 @@ import TriremeRuntime
             }
         }
         switches.failingPiece.store(-1, ordering: .relaxed)
-        while (try? await replica.submit(command)) == nil { try await Task.sleep(for: .milliseconds(10)) }
+        try await eventually { (try? await replica.submit(command)) != nil }
         #expect(replica.failure == nil)
     }
 }

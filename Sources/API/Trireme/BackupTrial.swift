@@ -21,7 +21,7 @@ final class BackupTrial: Sendable {
         guard let types = host.schemas?.types else {
             throw TriremeError(
                 .invalidArgument,
-                "this replica runs no typed service, so it cannot make a second state: call Replica.verifyBackup(at:stateMachine:), or restore the backup on a spare host"
+                "this replica runs no typed service, so it cannot make a second state: \(.notForC("call Replica.verifyBackup(at:stateMachine:), or "))restore the backup on a spare host"
             )
         }
         DispatchQueue.global(qos: .utility).async { [self] in
@@ -80,9 +80,8 @@ final class BackupTrial: Sendable {
     )
         async throws(TriremeError) -> BackupSummary
     {
-        try await awayFromTasks { run(path, keyFile: keyFile, migrates: true) { makeState($0.partitions) } }.mapError(
-            Wording.library(directory: path).of
-        ).get()
+        try await awayFromTasks { run(path, keyFile: keyFile, migrates: true) { makeState($0.partitions) } }
+            .mapError { $0.worded(.swift) }.get()
     }
 }
 

@@ -1,5 +1,6 @@
 // A state of the cluster in a file, and new clusters that begin with one.
 import Logging
+import TriremeCore
 import TriremeRuntime
 import TriremeStorage
 
@@ -41,7 +42,7 @@ extension Replica {
     ///
     /// The file appears when it is whole and durable. ``restore(_:id:dataDirectory:from:)`` founds a new cluster with it.
     ///
-    /// - Parameter allowStale: take what this replica has executed, without asking the others.
+    /// - Parameter allowStale: take what this replica has executed, without asking the others, and even if a majority has outvoted its state.
     /// - Throws: ``TriremeError`` with one sentence: `unavailable` where no quorum confirms that the state is current, `storage` or `diskFull` where
     ///   the file cannot be written, `stateMachine` where its snapshot throws, `stopped` where the replica ends or the task is cancelled.
     @discardableResult
@@ -66,7 +67,7 @@ extension Replica {
             }
             return WrittenBackup(summary: summary, newClusterID: summary.drawClusterID(), dispute: dispute)
         } catch {
-            throw Wording.library(directory: path).of(error)
+            throw error.worded(.swift)
         }
     }
     /// The same without a result, as the first releases had it.
@@ -95,7 +96,7 @@ extension Replica {
     }
 
     private func writeBackup(to place: BackupPlace, allowStale: Bool) async throws(TriremeError) -> BackupDescription {
-        try host.checkBackupSource()
+        try host.checkBackupSource(allowsOutvoted: allowStale)
         do { try Backup.checkNew(place.description) } catch { throw TriremeError(RuntimeError(error)) }
         if !allowStale {
             let barrier = host.beginBarrier()
@@ -132,7 +133,7 @@ extension Replica {
         guard !hasEnded else { throw TriremeError(.stopped, "the replica has ended before it had written its state") }
         do { try await Task.sleep(for: .milliseconds(10)) } catch {
             throw TriremeError(
-                .stopped, "the task was cancelled before the replica had written its state", cause: error)
+                .stopped, "\(.cancelled) before the replica had written its state", cause: error)
         }
     }
 
@@ -154,7 +155,7 @@ extension Replica {
         do {
             return BackupSummary(try result.get())
         } catch {
-            throw Wording.library(directory: path).of(TriremeError(RuntimeError(error)))
+            throw TriremeError(RuntimeError(error)).worded(.swift)
         }
     }
 
@@ -184,7 +185,7 @@ extension Replica {
                 try ReplicaHost.restore(configuration, replica: id, dataDirectory: dataDirectory, from: place)
             }
         }
-        _ = try result.mapError(Wording.library(directory: dataDirectory).of).get()
+        _ = try result.mapError { $0.worded(.swift) }.get()
     }
 }
 
@@ -227,7 +228,7 @@ extension ReplicaHost {
             : "too few members confirm that this replica's state is current"
         throw TriremeError(
             .unavailable,
-            "\(found), so a backup could lack acknowledged commands: ask another replica, or take what is here with --allow-stale"
+            "\(found), so a backup could lack acknowledged commands: ask another replica, or take what is here with \(.allowStale)"
         )
     }
     package func checkHasHeldEntries() throws(TriremeError) {
@@ -235,7 +236,7 @@ extension ReplicaHost {
         throw TriremeError(
             .unavailable,
             "this replica lacks held events, since its disk is full or a member that may have them is down, so a backup would lack them too: "
-                + "ask another replica, or take what is here with --allow-stale")
+                + "ask another replica, or take what is here with \(.allowStale)")
     }
     package func hasSnapshot(_ request: UInt64) throws(TriremeError) -> Bool {
         let report = board.report
@@ -279,7 +280,7 @@ extension ReplicaHost {
         guard configuration.durability == .disk else {
             throw TriremeError(
                 .invalidConfiguration,
-                "durability is \"memory\", and a backup is restored to a disk: set it to \"disk\" in the new cluster's file"
+                "durability is \"memory\", and a backup is restored to a disk: set it to \"disk\" in the new \(.clusterFile)"
             )
         }
         let options = try ReactorOptions(

@@ -113,12 +113,12 @@ extension Replica {
         async throws(TriremeError) -> Int?
     {
         await Self.pause(ReplicaHost.settlingMilliseconds(isShard: host.configuration.share != nil))
-        guard !Task.isCancelled else { throw TriremeError(.stopped, "the task was cancelled; nothing was changed") }
+        guard !Task.isCancelled else { throw TriremeError(.stopped, "\(.cancelled); nothing was changed") }
         guard isWanted() else { throw TriremeError(.unavailable, "the members or the request have changed meanwhile") }
-        let plan = try wording.errors { () throws(TriremeError) in try host.plan(request, force: force) }
-        guard let errand = try wording.errors({ () throws(TriremeError) in try host.begin(plan) })
+        let plan = try wordedForSwift { () throws(TriremeError) in try host.plan(request, force: force) }
+        guard let errand = try wordedForSwift({ () throws(TriremeError) in try host.begin(plan) })
         else { return plan.member }
-        while try !wording.errors({ () throws(TriremeError) in try host.isDone(errand) }) {
+        while try !wordedForSwift({ () throws(TriremeError) in try host.isDone(errand) }) {
             if Task.isCancelled { errand.withdraw() }
             await Self.pause(10)
         }
@@ -205,7 +205,8 @@ extension ReplicaHost {
             throw TriremeError(
                 .unavailable,
                 "the cluster version (level) is \(report.versions.level), and this change is possible from version \(needed) on: it rises once "
-                    + "every member is up with a release that knows it, and no level in a cluster file holds it back")
+                    + "every member is up with a release that knows it, and no level in a \(.clusterFile) holds it back"
+            )
         }
         return plan
     }
@@ -245,24 +246,25 @@ extension ReplicaHost {
             throw TriremeError(
                 .unavailable,
                 "\(Self.subject(member)) \(member == nil ? "were" : "was") not changed, and the request is withdrawn: the other members have to be a "
-                    + "quorum that has caught up; trireme member list shows them\(report.defects)")
+                    + "quorum that has caught up; \(.memberList) shows them\(report.defects)")
         case .overtaken:
             throw TriremeError(
                 .unavailable,
-                "somebody else has changed the members meanwhile, so this request is withdrawn; trireme member list shows the result"
+                "somebody else has changed the members meanwhile, so this request is withdrawn; \(.memberList) shows the result"
             )
         case .unknown: throw Self.unknown(member)
         }
     }
     package func hasUnresolvedChange(of member: Int) -> Bool { reactor.hasUnresolvedChange(of: ReplicaID(member)) }
-    package var wasRemoved: Bool { failure?.hasSuffix(Advice.removed(reactor.options.identity.replica)) ?? false }
+    package var wasRemoved: Bool { failure?.cause == .memberRemoved }
 
     private static func subject(_ member: ReplicaID?) -> String { member.map { "member \($0)" } ?? "the quorums" }
     private static func unknown(_ member: ReplicaID?) -> TriremeError {
         TriremeError(
             .outcomeUnknown,
-            "a change of \(subject(member)) may have been proposed, and may still take effect: once a quorum is up, repeat it with --dry-run, "
-                + "which says whether it holds")
+            "a change of \(subject(member)) may have been proposed, and may still take effect: once a quorum is up, "
+                + "\(.command("repeat it with --dry-run, which says", swift: "repeat the call, which tells")) whether it holds"
+        )
     }
 
     package var survival: String {
@@ -271,7 +273,7 @@ extension ReplicaHost {
             return "This replica catches up, and does not know yet how the others fare."
         }
         if !quorums.isClassic(report.healthyVoters), quorums.isClassic(report.voters) {
-            return "Too few members are healthy, so no further replica may fail\(report.defects)."
+            return "Too few members are healthy, so no further replica may fail\(report.defects.text)."
         }
         return Survival.sentence(
             quorums, heard: report.healthyVoters, witnesses: report.shape.stateless,
@@ -296,7 +298,7 @@ extension ReplicaHost {
                 .invalidArgument, "\(member) is not a member; the members are \(Configuration.words(report.ids))")
         }
         guard !report.isUnresponsive, report.readiness != .ended else {
-            return "this replica cannot tell, since \(report.reason): ask another one"
+            return "this replica cannot tell, since \(report.reason.text): ask another one"
         }
         guard report.isInNewestEpoch else { return "this replica cannot tell, since it catches up: ask another one" }
         var rest = report.healthyVoters
@@ -307,7 +309,7 @@ extension ReplicaHost {
                     && !report.members[$0].isVoting
             }
             return
-                "without member \(member), the members that vote (\(MemberChangePlan.list(rest))) are not a quorum: do not stop it yet\(report.defects)"
+                "without member \(member), the members that vote (\(MemberChangePlan.list(rest))) are not a quorum: do not stop it yet\(report.defects.text)"
                 + (idle.first.map {
                     ". Member \($0) runs and does not vote: if that lasts, its log says why, or asks for trireme member readmit"
                 } ?? "")

@@ -88,7 +88,7 @@ extension Replica {
                     beforeSlot: beforeSlot, acceptsLoss: acceptsLoss)
             }
         }
-        return try result.mapError(Wording.library(directory: dataDirectory).of).get().flatMap {
+        return try result.mapError { $0.worded(.swift) }.get().flatMap {
             ClusterID($0.drawClusterID())
         }
     }

@@ -10,8 +10,8 @@ extension Replica {
     /// - Throws: `invalidArgument` where no state is known to be better, `unavailable` where no donor is heard, `stopped` where the replica
     ///   ends or the task is cancelled.
     public func resync(from donor: Int? = nil) async throws(TriremeError) {
-        let before = try wording.errors { () throws(TriremeError) in try host.beginResync(from: donor) }
-        while try !wording.errors({ () throws(TriremeError) in try host.hasResynced(since: before) }) {
+        let before = try wordedForSwift { () throws(TriremeError) in try host.beginResync(from: donor) }
+        while try !wordedForSwift({ () throws(TriremeError) in try host.hasResynced(since: before) }) {
             do { try await Task.sleep(for: .milliseconds(10)) } catch {
                 throw TriremeError(.stopped, "nobody waits for the resync any more; it goes on", cause: error)
             }
@@ -36,7 +36,7 @@ extension ReplicaHost {
     }
 
     /// A resync discards a state, so a slip must not discard the right one.
-    package static func refusalOfResync(from donor: Int?, _ report: ReplicaReport) -> String? {
+    package static func refusalOfResync(from donor: Int?, _ report: ReplicaReport) -> Sentence? {
         let others = report.ids.filter { $0 != report.me }
         func list(_ members: [Int]) -> String { members.map(String.init).joined(separator: ", ") }
         let outvoted = others.filter { report.members[$0].isOutvoted }
@@ -62,7 +62,8 @@ extension ReplicaHost {
             return "no member's state is known to differ from this replica's, so nothing was changed"
         }
         guard report.members.contains(where: \.stateWithoutEvents.differs) else {
-            return "only the events differ, so nothing was changed: name the member whose events are right with --from"
+            return
+                "only the events differ, so nothing was changed: name the member whose events are right with \(.from)"
         }
         guard outvoted.isEmpty || report.members[report.me].isOutvoted else {
             return
@@ -70,7 +71,7 @@ extension ReplicaHost {
         }
         return
             "no majority of the members is known to agree on a state: bring back any that are down, or name the member whose state is right "
-            + "with --from"
+            + "with \(.from)"
     }
 
     func checkHasState() throws(TriremeError) {
@@ -80,11 +81,11 @@ extension ReplicaHost {
 
     /// A state that a majority has outvoted must not become the beginning of a new cluster.
     ///
-    /// - Parameter refusesOutvoted: also where the configuration only warns.
-    package func checkBackupSource(refusesOutvoted: Bool = false) throws(TriremeError) {
+    /// - Parameter allowsOutvoted: the caller takes whatever is here. That does not hold where the configuration refuses clients too.
+    package func checkBackupSource(allowsOutvoted: Bool) throws(TriremeError) {
         try checkHasState()
         let report = board.report
-        guard report.isRefusing || refusesOutvoted && report.members[report.me].isOutvoted else { return }
+        guard report.isRefusing || !allowsOutvoted && report.members[report.me].isOutvoted else { return }
         throw TriremeError(.unavailable, "this replica's state differs from the majority's: back up another member")
     }
 }

@@ -2,6 +2,7 @@
 import CTrireme
 import Logging
 import TriremeControl
+import TriremeCore
 import TriremeExecution
 import TriremeRuntime
 
@@ -20,7 +21,6 @@ public final class Replica: Sendable {
     let submitters: Submitters
     package let dataDirectory: String
     let isDurable: Bool
-    var wording: Wording { .library(directory: dataDirectory) }
 
     /// Opens the data directory, recovers from it, and joins the others. Returns once the replica runs, which does not mean that
     /// a quorum of them does. A task that is cancelled meanwhile gives the start up.
@@ -100,12 +100,11 @@ public final class Replica: Sendable {
     package convenience init(
         _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool, joins: Bool,
         machine: StateMachines, placement: Placement? = nil, beforeVoting: @escaping @Sendable () -> String? = { nil },
-        lead: HostLead? = nil, keeping: (any HostKeeping)? = nil, logger: Logger,
+        lead: HostLead? = nil, keeping: (any HostKeeping)? = nil, logger: Logger, wording: Wording = .swift,
         onFailure: (@Sendable (TriremeError) async -> Void)?
     ) async throws(TriremeError) {
         let start = Start(machine: machine)
         let dataDirectory = absolute(dataDirectory)
-        let wording = Wording.library(directory: dataDirectory)
         // Recovery may read for minutes.
         let result = await withTaskCancellationHandler {
             await awayFromTasks {
@@ -117,7 +116,7 @@ public final class Replica: Sendable {
                         wording: wording, beforeVoting: beforeVoting, keeping: keeping,
                         goesOn: { _ in !start.isCancelled.isSet },
                         onFailure: { failure in
-                            let error = wording.of(failure)
+                            let error = failure.worded(wording)
                             if let onFailure { Task { await onFailure(error) } }
                         })
                 }
@@ -126,7 +125,7 @@ public final class Replica: Sendable {
             start.isCancelled.set()
         }
         try self.init(
-            try result.mapError(wording.of).get(), configuration, dataDirectory: dataDirectory)
+            try result.mapError { $0.worded(wording) }.get(), configuration, dataDirectory: dataDirectory)
         host.operatorAccess.open(to: host, directory: dataDirectory, logger: host.logger, lead: lead)
     }
 
@@ -333,7 +332,7 @@ public final class Replica: Sendable {
     package var hasEnded: Bool { host.hasEnded }
 
     /// Why the replica ended by itself, if it did.
-    public var failure: String? { host.failure.map(wording.of) }
+    public var failure: String? { host.failure?.worded(.swift).text }
 
     /// Ends the replica and waits for its threads. Commands under way get ``TriremeError/Code/outcomeUnknown``.
     public func stop() { host.stop() }

@@ -133,10 +133,10 @@ package final class ReplicaHost: Sendable {
         let life = Life { error in
             guard let onFailure else { return }
             relay.post {
-                if options.shard != nil, error.message.hasSuffix(Advice.removed(options.identity.replica)) {
+                if options.shard != nil, error.isCaused(by: .memberRemoved) {
                     log.relayed.notice("replica \(replica) has ended, since it is no member of its shard any more")
                 } else {
-                    log.relayed.critical("replica \(replica) has ended: \(wording.of(error))")
+                    log.relayed.critical("replica \(replica) has ended: \(error.worded(wording))")
                 }
                 log.flush()
                 onFailure(error)
@@ -156,7 +156,7 @@ package final class ReplicaHost: Sendable {
                 observer: ReplicaNarrator(
                     members: options.engine.core.members, notes: [place] + options.machineWarnings, tell: log.tell),
                 onEnd: {
-                    OutgrownMark(in: dataDirectory).note(failure: $0?.description)
+                    OutgrownMark(in: dataDirectory).note(failure: $0?.sentence)
                     made.clients?.shut()
                     relay.post { feeds.close() }
                     calls.close()
@@ -325,11 +325,14 @@ package final class ReplicaHost: Sendable {
         guard let keys else {
             throw TriremeError(
                 .invalidConfiguration,
-                "reloadKeys: encryption is off at this replica; name a key file in keyFile, and restart it")
+                "\(.notForC("reloadKeys: "))encryption is off at this replica; name a key file in keyFile, and restart it"
+            )
         }
         log.tell(.info(try keys.reload()))
     }
-    package var failure: String? { reactor.failure }
+    package var failure: Sentence? { reactor.failure }
+    /// How this replica's log names remedies.
+    package var wording: Wording { log.wording }
     /// Hands the order to another member if this replica is the sequencer: the others then need not find out that it is gone. Returns when
     /// another member orders, or after so long.
     package func letGo(milliseconds: Int) async {
@@ -401,7 +404,7 @@ package final class ReplicaHost: Sendable {
 }
 
 extension TriremeError {
-    package init(_ error: RuntimeError) { self.init(Code(error.code), error.description, cause: error) }
+    package init(_ error: RuntimeError) { self.init(Code(error.code), error.sentence, cause: error) }
 }
 
 extension TriremeError.Code {

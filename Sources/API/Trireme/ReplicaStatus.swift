@@ -1,4 +1,5 @@
 // How a replica fares, for the service around it: whether to send it clients, and what its members look like from here.
+import TriremeCore
 import TriremeRuntime
 
 /// What a replica knows of itself and of the other members at one moment.
@@ -104,14 +105,14 @@ public struct ReplicaStatus: Sendable, Equatable {
     /// All members, in the order of their ids. Once a member was removed, ids are no indices of this list.
     public let members: [Member]
 
-    init(_ report: ReplicaReport) {
+    package init(_ report: ReplicaReport) {
         role =
             switch report.role {
             case .follower: .follower
             case .sequencer: .sequencer
             case .observer: .observer
             }
-        reason = report.readiness == .ready ? nil : Wording.library().of(report.reason)
+        reason = report.readiness == .ready ? nil : report.reason.worded(.swift).text
         sequencer = report.sequencer
         usesRing = report.way == .ring || report.way == .ringForRoom
         decidedSlot = report.commitIndex

@@ -55,9 +55,9 @@ extension TriremeError {
         "the replica could not learn what became of the command, since it fell behind or nothing was decided for too long: it may have "
             + "been executed or not")
     static let cancelled = TriremeError(
-        .notSubmitted, "the task was cancelled before the replica took the command: it was not executed")
+        .notSubmitted, "\(.cancelled) before the replica took the command: it was not executed")
     static let cancelledUnderWay = TriremeError(
-        .outcomeUnknown, "the task was cancelled before the reply came: the command may have been executed or not")
+        .outcomeUnknown, "\(.cancelled) before the reply came: the command may have been executed or not")
     static let late = TriremeError(
         .notSubmitted, "the replica had no room for the command within its timeout: it was not executed")
     static let lateUnderWay = TriremeError(
@@ -72,7 +72,7 @@ extension TriremeError {
             + "had changed a partition: correct the service", cause: UselessReply())
     static let replyTooLarge = TriremeError(
         .outcomeUnknown,
-        "the command was executed and its reply is lost, since that was larger than Configuration.maximumReplyBytes: ask for less at a time",
+        "the command was executed and its reply is lost, since that was larger than \(.setting("maximumReplyBytes")): ask for less at a time",
         cause: UselessReply()
     )
     static let damaged = TriremeError(
@@ -84,12 +84,12 @@ extension TriremeError {
         "this replica's disk is full and its log takes no more commands: free some room there; commands go to another one meanwhile"
     )
 
-    static let readCancelled = TriremeError(.notSubmitted, "the task was cancelled before the read was answered")
+    static let readCancelled = TriremeError(.notSubmitted, "\(.cancelled) before the read was answered")
     static let readLate = TriremeError(
         .unavailable, "the read was not answered within its timeout: try again, or use another replica")
     static let unreadable = TriremeError(
         .invalidArgument,
-        "the state machine has refused the read, or answers no such reads: implement answer(queries:replies:), and answer(queries:from:replies:) for reads of several partitions"
+        "the state machine has refused the read, or answers no such reads: \(.swift("implement answer(queries:replies:), and answer(queries:from:replies:) for reads of several partitions", c: "check the query, and the replica's log"))"
     )
     static let unknownPosition = TriremeError(
         .invalidArgument,
@@ -101,9 +101,11 @@ extension TriremeError {
             + "the query as a command")
     private static let unread: [Standstill: TriremeError] = Dictionary(
         uniqueKeysWithValues: Standstill.allCases.map {
-            let sentence = Wording.library().of($0.sentence)
+            let sentence = $0.sentence.worded(.swift)
             return (
-                $0, TriremeError(.unavailable, "the read was refused: \(sentence); try again, or use another replica")
+                $0,
+                TriremeError(
+                    .unavailable, "the read was refused: \(sentence); try again, or use another replica" as Sentence)
             )
         })
 
@@ -111,11 +113,12 @@ extension TriremeError {
     /// Made once: a stall refuses thousands of commands at a time.
     private static let refusals: [Standstill?: TriremeError] = Dictionary(
         uniqueKeysWithValues: ([nil] + Standstill.allCases).map { (reason: Standstill?) in
-            let sentence = Wording.library().of(reason?.sentence ?? "nothing was decided a moment ago")
+            let sentence = reason?.sentence.worded(.swift) ?? "nothing was decided a moment ago"
             return (
                 reason,
                 TriremeError(
-                    .unavailable, "the command was not executed: \(sentence); try again, or use another replica")
+                    .unavailable,
+                    "the command was not executed: \(sentence); try again, or use another replica" as Sentence)
             )
         })
 }

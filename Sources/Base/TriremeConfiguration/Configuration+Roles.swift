@@ -72,18 +72,18 @@ extension Configuration {
         guard founded != nil else { return }
         throw TriremeError(
             .invalidConfiguration,
-            "founded is set, so this describes a cluster that has run, and cannot found one: start a new member of it with --join; "
+            "founded is set, so this describes a cluster that has run, and cannot found one: start a new member of it with \(.join); "
                 + "for a new cluster, take out founded, epoch and all roles, and number the members from 0")
     }
 
     func validateRoles() throws(TriremeError) {
-        func invalid(_ message: String) -> TriremeError { TriremeError(.invalidConfiguration, message) }
-        let source = "trireme member file prints the right values"
+        func invalid(_ message: Sentence) -> TriremeError { TriremeError(.invalidConfiguration, message) }
+        let source: Sentence = "\(.memberFilePrints) the right values"
         guard let founded else {
             if let member = members.first(where: { $0.role != .voter }) {
                 throw invalid(
                     "members: member \(member.id) has role \"\(member.role.rawValue)\", and only voters found a cluster: take that member "
-                        + "out, add it to the running cluster with trireme member add, and start it with --join")
+                        + "out, add it to the running cluster with \(.memberAdd), and start it with \(.join)")
             }
             guard epoch == 1 else { throw invalid("epoch is \(epoch), and founded is missing: \(source)") }
             return

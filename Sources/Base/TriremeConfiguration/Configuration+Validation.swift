@@ -46,7 +46,7 @@ extension Configuration {
         try refusePublicKeys()
         guard shards.isEmpty else {
             throw Self.invalid(
-                "shards is set, and this runs or describes one order: start the host with a ShardHost or trireme serve, or use one shard's "
+                "shards is set, and this runs or describes one order: start the host \(.swift("with a ShardHost", c: "with trireme_open_host")) or trireme serve, or use one shard's "
                     + "configuration, from ofShard")
         }
         if let member = members.first(where: { !$0.disks.isEmpty || $0.clientPort != nil }) {
@@ -86,8 +86,8 @@ extension Configuration {
         try validateTimeouts()
         try validateEncryption()
         try validateAccess()
-        try Self.check("log.segmentMebibytes", segmentMebibytes, Self.segmentMebibytesAllowed)
-        try Self.check("log.segments", segments, Self.segmentsAllowed)
+        try Self.check("\(.segmentMebibytes)", segmentMebibytes, Self.segmentMebibytesAllowed)
+        try Self.check("\(.segments)", segments, Self.segmentsAllowed)
         try Self.check("batchBytes", batchBytes, Limits.batchBytesMinimum...Limits.batchBytesMaximum)
         guard batchBytes % Limits.pageBytes == 0 else {
             throw Self.invalid(
@@ -155,7 +155,7 @@ extension Configuration {
             guard (0..<most).contains(index), place == 0 || index > members[place - 1].id else {
                 throw Self.invalid(
                     "members: the one at place \(place) has id \(index); ids rise in the order of the list, from 0 to "
-                        + "\(most - 1): trireme member file prints the right ones")
+                        + "\(most - 1): \(.memberFilePrints) the right ones")
             }
             for (name, text) in [("address", member.address), ("formerAddress", member.formerAddress)] {
                 if let text, !Self.isHost(text) { throw Self.refusal(of: text, as: name, of: index) }
@@ -282,11 +282,11 @@ extension Configuration {
         try Self.check("group.port", Int(group.port), 1...65_535 - 2 - Limits.members)
     }
 
-    private static func check(_ name: String, _ value: Int, _ allowed: ClosedRange<Int>) throws(TriremeError) {
+    private static func check(_ name: Sentence, _ value: Int, _ allowed: ClosedRange<Int>) throws(TriremeError) {
         guard allowed.contains(value) else {
             throw invalid("\(name) is \(value); it must be in \(allowed.lowerBound) ... \(allowed.upperBound)")
         }
     }
 
-    private static func invalid(_ message: String) -> TriremeError { TriremeError(.invalidConfiguration, message) }
+    private static func invalid(_ message: Sentence) -> TriremeError { TriremeError(.invalidConfiguration, message) }
 }

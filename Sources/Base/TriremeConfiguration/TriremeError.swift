@@ -1,4 +1,5 @@
 // The one error that a service sees.
+import TriremeCore
 
 /// What went wrong: a code to branch on, one sentence for a person, and what lay beneath it.
 ///
@@ -75,19 +76,47 @@ public struct TriremeError: Error, Sendable, CustomStringConvertible {
     /// The kind of failure. Branch on this, since the words of ``message`` may change.
     public var code: Code
     /// One sentence: what, found, needed, how to mend it.
-    public var message: String
+    public var message: String {
+        get { sentence.text }
+        set { sentence = Sentence(newValue) }
+    }
+    /// The message with its cause and its remedies as values.
+    package var sentence: Sentence
     /// The error that caused this one, if any.
     public var cause: (any Error)?
 
     /// Makes an error of your own, for a test double or a wrapper, say.
     public init(_ code: Code, _ message: String, cause: (any Error)? = nil) {
-        self.code = code
-        self.message = message
-        self.cause = cause
+        (self.code, sentence, self.cause) = (code, Sentence(message), cause)
+    }
+    @_disfavoredOverload
+    package init(_ code: Code, _ sentence: Sentence, cause: (any Error)? = nil) {
+        (self.code, self.sentence, self.cause) = (code, sentence, cause)
+    }
+
+    /// The same error with the shard or the file that it is about before its message.
+    package func about(_ subject: String) -> TriremeError {
+        TriremeError(code, Sentence(subject + ": ") + sentence, cause: cause)
+    }
+    package func worded(_ wording: Wording) -> TriremeError {
+        TriremeError(code, sentence.worded(wording), cause: cause)
     }
 
     /// The same text as ``message``.
     public var description: String { message }
+}
+
+extension TriremeError: Explained {}
+
+/// Gives the errors of `body` the calls of the Swift library as their remedies, in the place of the command's flags.
+package func wordedForSwift<Value>(_ body: () throws(TriremeError) -> Value) throws(TriremeError) -> Value {
+    do { return try body() } catch { throw error.worded(.swift) }
+}
+
+/// The cause of a read's error where its caller has stopped waiting.
+package struct AbandonedRead: Error {
+    package let reason: Sentence
+    package init(reason: Sentence) { self.reason = reason }
 }
 
 /// The cause of an error that may pass by itself: a disk that is not mounted yet, a secret that an agent has yet to deliver, a name that is moving.

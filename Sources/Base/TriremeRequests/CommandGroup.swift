@@ -2,6 +2,7 @@
 import Dispatch
 import Synchronization
 import TriremeConfiguration
+import TriremeCore
 
 /// Whoever ends it first resumes the task: the last outcome, a cancellation or a timeout. No task is resumed under its lock.
 package final class CommandGroup: Sendable {
@@ -19,7 +20,7 @@ package final class CommandGroup: Sendable {
         var waiter: UnsafeContinuation<Void, Never>?
     }
 
-    private static let late: String = "no reply came within the timeout"
+    private static let late: Sentence = "no reply came within the timeout"
     private static let timers: DispatchQueue = DispatchQueue(label: "trireme-timeouts")
 
     private let commands: ByteList
@@ -43,7 +44,7 @@ package final class CommandGroup: Sendable {
                 if isOver { waiter.resume() } else { start(self) }
             }
         } onCancel: {
-            abandon("the task was cancelled")
+            abandon("\(.cancelled)")
         }
         var outcomes = state.withLock { exchange(&$0.outcomes, with: GroupOutcomes()) }
         outcomes.failures.sort { $0.index < $1.index }
@@ -116,12 +117,12 @@ package final class CommandGroup: Sendable {
         }
     }
 
-    private func abandon(_ reason: String) {
+    private func abandon(_ reason: Sentence) {
         change { state in
             let unknown = TriremeError(
-                .outcomeUnknown, "\(reason): the command may have been executed, or may be later")
+                .outcomeUnknown, reason + ": the command may have been executed, or may be later")
             state.outcomes.failures += exchange(&state.inFlight, with: RangeSet()).ranges.joined().map { ($0, unknown) }
-            refuseRest(TriremeError(.notSubmitted, "\(reason): the command was not executed"), in: &state)
+            refuseRest(TriremeError(.notSubmitted, reason + ": the command was not executed"), in: &state)
         }
     }
 

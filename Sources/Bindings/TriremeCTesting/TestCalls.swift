@@ -2,24 +2,14 @@
 import CTriremeAPI
 import Trireme
 import TriremeCAPI
+import TriremeCore
 import TriremeTesting
-
-/// The kit's sentences name what Swift has.
-private let phrases: [(swift: String, c: String)] = [
-    ("a Dictionary or a Set", "a hash table"), ("hashValue, Hasher", "a seeded hash"),
-    ("isOwn or isWanted, which differ", "wants_replies, which differs"),
-    ("after beginSnapshot, or continueRestore", "after the first, or restore_piece"),
-    ("`inSecondProcess: false` leaves", "You can leave"), ("checkDeterminism: ", ""),
-    ("checkDeterminism tells", "the check of determinism tells"), ("\"of the options\" ", ""),
-]
 
 private func testing(_ target: ErrorPointer, _ body: () throws -> Void) -> Int32 {
     reporting(to: target) { () throws(TriremeError) in
         do { try body() } catch {
-            let sentence = (error as? SimulationFailure)?.reason ?? "\(error)"
-            throw TriremeError(
-                (error as? TriremeError)?.code ?? .stateMachine,
-                phrases.reduce(sentence) { $0.replacing($1.swift, with: $1.c) })
+            let sentence: Sentence = (error as? SimulationFailure).map { Sentence($0.reason) } ?? "\(error)"
+            throw TriremeError((error as? TriremeError)?.code ?? .stateMachine, sentence)
         }
     }
 }

@@ -1,5 +1,6 @@
 // A stable snapshot in a file, with the signatures of the quorum that vouches for it.
 import TriremeByzantineCore
+import TriremeCore
 import TriremeStorage
 
 /// A state that a quorum of one cluster has signed, and with which another cluster can begin.
@@ -66,7 +67,7 @@ public struct ByzantineBackup: Sendable {
         // Another backup may have got the name while this one waited for its quorum.
         try refuseExisting(path)
         do { try BackupWriter.write([MemberCoding.head(of: snapshot, terms), snapshot.state], to: path) } catch {
-            let hasAdvice = error.code == .full || error.description.contains("name a new file")
+            let hasAdvice = error.code == .full || error.isCaused(by: .fileExists)
             let advice = hasAdvice ? "" : ": name a new file in a readable and writable folder"
             throw TriremeError(.storage, error.description.printable + advice, cause: error)
         }

@@ -6,7 +6,7 @@
 /// What the runtime reads. The core's other readable members are for its tests, the simulator's checkers and the explorer.
 protocol CoreView: ~Copyable {
     var configuration: CoreConfiguration { get }
-    var fatal: String? { get }
+    var fatal: Sentence? { get }
 
     // Time.
     var now: UInt64 { get }

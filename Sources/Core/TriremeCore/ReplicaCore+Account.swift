@@ -13,7 +13,7 @@ extension ReplicaCore {
             line += " promised \(candidacy.promised) to learn \(candidacy.commitIndex)"
         }
         if election.suspectedAt != nil { line += " suspects" }
-        if let fatal { line += " fatal: \(fatal)" }
+        if let fatal { line += " fatal: \(fatal.text)" }
         for lane in 0..<width {
             line += " lane \(lane)"
             lanes.forEach(ReplicaID(lane)) { track in

@@ -60,7 +60,7 @@ public struct ReplicaCore: ~Copyable {
     public internal(set) var rest: Rest
 
     /// A finding that ends the replica: two contents under one name, or a decided entry that differs.
-    public internal(set) var fatal: String?
+    public internal(set) var fatal: Sentence?
 
     /// A core that has read nothing yet: what the log holds comes through `recover`, then ``finishRecovery(generation:)``.
     ///

@@ -103,13 +103,14 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     }
 
     /// Why a binary without LZ4 cannot take part where compression is in force.
-    public static var compressionRefusal: String {
-        "compression is in force in this cluster, and this binary was built without the trait Compression: add it to the dependency on trireme "
-            + "in Package.swift, as traits: [\"Compression\"], and start that build here"
+    public static var compressionRefusal: Sentence {
+        Sentence(
+            "compression is in force in this cluster, and this binary was built without the trait Compression: add it to the dependency on trireme "
+                + "in Package.swift, as traits: [\"Compression\"], and start that build here", cause: .noCompression)
     }
 
     /// Why a program that knows these cannot take part where others are in force; nil where it can.
-    public func refusal(of inForce: Self) -> String? {
+    public func refusal(of inForce: Self) -> Sentence? {
         let needed =
             level < inForce.level
             ? "the cluster version (level) is \(inForce.level), and this binary knows version \(level)"

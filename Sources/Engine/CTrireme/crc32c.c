@@ -75,7 +75,3 @@ uint32_t trm_crc32c(uint32_t seed_crc, const void *data, size_t bytes) {
 }
 
 const char *trm_crc32c_implementation(void) { return chosen_name; }
-
-uint32_t trm_crc32c_combine(uint32_t first_crc, uint32_t second_crc, uint64_t second_bytes) {
-    return trm_crc32c_multiply(first_crc, trm_crc32c_power(8 * second_bytes)) ^ second_crc;
-}

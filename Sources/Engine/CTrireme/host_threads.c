@@ -75,8 +75,6 @@ int trm_cpu_list(int *cpus, int capacity) {
     return count;
 }
 
-int trm_current_cpu(void) { return sched_getcpu(); }
-
 static int mask_of(int cpu, cpu_set_t *mask) {
     if (cpu < 0) {
         wanted_mask(mask);

@@ -2,6 +2,7 @@
 import CTrireme
 import Synchronization
 import TriremeConfiguration
+import TriremeCore
 import TriremeRuntime
 import TriremeStateMachine
 
@@ -43,9 +44,9 @@ package final class ReplyRules: Sendable {
         if isDue { tell(.warning("state machine: in slot \(slot), apply \(sentence(mistake))")) }
     }
 
-    private func sentence(_ mistake: ReplyMistake) -> String {
+    private func sentence(_ mistake: ReplyMistake) -> Sentence {
         let advice = "use batch.forEach(replies:), which finishes each reply itself"
-        let failed = "their clients get outcomeUnknown"
+        let failed: Sentence = "their clients get outcomeUnknown"
         return switch mistake {
         case .tooMany(let replies, let commands):
             "finished \(replies) replies for \(commands) commands, so \(failed); it probably calls finish() twice, or after write(): \(advice)"
@@ -53,12 +54,12 @@ package final class ReplyRules: Sendable {
             "finished \(replies) replies for \(commands) commands, so "
                 + (isStrict
                     ? failed
-                    : "clients may have got each other's replies (Configuration.strictReplies fails them instead)")
+                    : "clients may have got each other's replies (\(.setting("strictReplies")) fails them instead)")
                 + "; it probably skips finish() for some command: \(advice)"
         case .overBudget(let bytes):
             "wrote long replies while \(bytes >> 20) MiB of others waited, so their clients get replyDropped: keep fewer such commands in flight, or raise replyBudgetMebibytes"
         case .tooLarge(let limit):
-            "wrote a reply of more than \(limit) bytes (Configuration.maximumReplyBytes), so its client gets outcomeUnknown: reply in parts"
+            "wrote a reply of more than \(limit) bytes (\(.setting("maximumReplyBytes"))), so its client gets outcomeUnknown: reply in parts"
         }
     }
 }

@@ -99,7 +99,7 @@ extension StorageDevice where Self: ~Copyable {
 }
 
 /// A storage failure in one sentence: what, found, needed, how to mend it.
-public struct StorageError: Error, Sendable, CustomStringConvertible {
+public struct StorageError: Explained, Sendable, CustomStringConvertible {
     public enum Code: Sendable {
         case io, full, damaged, foreign, unformatted, alreadyFormatted, locked, unsupported, tooFewSuperblocks
         /// The replica was told to end while it started.
@@ -112,10 +112,12 @@ public struct StorageError: Error, Sendable, CustomStringConvertible {
         case stateMachine
     }
     public var code: Code
-    public var message: String
-    public init(_ code: Code, _ message: String) {
-        self.code = code
-        self.message = message
+    public var sentence: Sentence
+    @_disfavoredOverload
+    public init(_ code: Code, _ message: some StringProtocol) {
+        (self.code, sentence) = (code, Sentence(String(message)))
     }
+    public init(_ code: Code, _ sentence: Sentence) { (self.code, self.sentence) = (code, sentence) }
+    public var message: String { sentence.text }
     public var description: String { message }
 }

@@ -58,10 +58,10 @@ enum RespError {
     static let undecided: StaticString =
         "-TRYAGAIN this replica gets nothing decided at present; the command was not executed: ask another replica\r\n"
     static func standstill(_ reason: Standstill) -> String {
-        "-TRYAGAIN the command was not executed: \(reason.sentence); try again, or ask another replica\r\n"
+        "-TRYAGAIN the command was not executed: \(reason.sentence.text); try again, or ask another replica\r\n"
     }
     static func unread(_ reason: Standstill) -> String {
-        "-TRYAGAIN the read was refused: \(reason.sentence); try again, or ask another replica\r\n"
+        "-TRYAGAIN the read was refused: \(reason.sentence.text); try again, or ask another replica\r\n"
     }
     static let unknown: StaticString =
         "-UNKNOWN the replica stopped before it learned whether the command was executed\r\n"

@@ -1,4 +1,5 @@
 // The scripts with which libraries release and extend their locks. They are recognised by what they say, since no others are executed here.
+import TriremeEncryption
 import TriremeKeyValue
 
 /// What such a script does.
@@ -23,7 +24,7 @@ struct RespScripts {
     /// What a script does, and its hash. EVALSHA knows it from now on.
     mutating func add(_ text: UnsafeRawBufferPointer) -> (script: RespLockScript, hash: String)? {
         guard let script = Self.known[Self.essence(text)] else { return nil }
-        let hash = SHA1.hex(text)
+        let hash = Cryptography.sha1Text(text)
         if byHash.count >= Self.most { byHash = [:] }
         byHash[hash] = script
         return (script, hash)

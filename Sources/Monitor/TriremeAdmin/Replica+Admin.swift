@@ -1,5 +1,6 @@
 // How a service gives its embedded replica an admin server.
 import Trireme
+import TriremeCore
 
 extension Replica {
     /// Serves the live page, `/metrics`, `/healthz`, `/readyz`, `/status` and `/cluster` over HTTP, as `trireme serve` does.
@@ -21,13 +22,14 @@ extension Replica {
     ///   `invalidConfiguration` when `tls` or `usersFile` cannot be used; `stopped` when the replica has ended.
     public func serveAdmin(on address: String? = nil) async throws(TriremeError) -> ReplicaAdmin {
         guard !hasEnded else {
-            throw TriremeError(.stopped, "serveAdmin: the replica has ended; call it on a replica that runs")
+            throw TriremeError(
+                .stopped, "\(.notForC("serveAdmin: "))the replica has ended; call it on a replica that runs")
         }
         let report = host.board.report
         let wanted = try configuration.adminAddress(address, of: report.me)
         let site = AdminSite(
             configuration, replica: report.me, directory: dataDirectory, log: host.recentLogLines,
-            wording: .library(directory: dataDirectory), gate: try AdminGate(configuration, warn: host.warn))
+            wording: host.wording, gate: try AdminGate(configuration, warn: host.warn))
         site.attach(host)
         let admin = try await ReplicaAdmin.listen(site, at: wanted)
         if !wanted.address.isLoopback || report.members[report.me].address.isLoopback {
@@ -44,7 +46,7 @@ extension ReplicaAdmin {
         } catch {
             throw TriremeError(
                 .network,
-                "serveAdmin: nothing can listen at \(wanted) (\(error)); give an address of this host and a free port, or port 0 for any",
+                "\(.notForC("serveAdmin: "))nothing can listen at \(wanted) (\(error)); give an address of this host and a free port, or port 0 for any",
                 cause: error)
         }
     }
@@ -55,13 +57,13 @@ extension Configuration {
         guard let text = given ?? self.member(member)?.adminAddress else {
             throw TriremeError(
                 .invalidArgument,
-                "serveAdmin: member \(member) has no adminAddress in the configuration; set it, or pass one, such as on: \"127.0.0.1:9100\""
+                "\(.notForC("serveAdmin: "))member \(member) has no adminAddress in the configuration; set it, or pass one, such as on: \"127.0.0.1:9100\""
             )
         }
         guard let address = HostPort.toListen(at: text) else {
             throw TriremeError(
                 .invalidArgument,
-                "serveAdmin: the address is \(text.debugDescription); an IP address and a port from 0 to 65535 are needed, such as \"127.0.0.1:9100\""
+                "\(.notForC("serveAdmin: "))the address is \(text.debugDescription); an IP address and a port from 0 to 65535 are needed, such as \"127.0.0.1:9100\""
             )
         }
         return address

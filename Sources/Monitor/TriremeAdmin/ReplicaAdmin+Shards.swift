@@ -1,6 +1,7 @@
 // How a service gives the shards of its host one admin server.
 import Synchronization
 import Trireme
+import TriremeCore
 
 extension ReplicaAdmin {
     /// The shards of a host at one moment: those that run, and why the others do not.
@@ -26,7 +27,7 @@ extension ReplicaAdmin {
         guard !configuration.shards.isEmpty, configuration.member(host) != nil else {
             throw TriremeError(
                 .invalidArgument,
-                "serveAdmin: the configuration has no shards, or no host \(host): pass the one that the host was started with"
+                "\(.notForC("serveAdmin: "))the configuration has no shards, or no host \(host): pass the one that the host was started with"
             )
         }
         let wanted = try configuration.adminAddress(address, of: host)
@@ -56,7 +57,8 @@ private final class EmbeddedHostSite: AdminPages {
             warn?($0)
         }
         site = HostSite(
-            configuration, host: host, log: log, wording: .library(), gate: gate,
+            configuration, host: host, log: log, wording: shards().replicas.values.first?.host.wording ?? .swift,
+            gate: gate,
             keepers: { shards().replicas.values.first?.host.keeping?.report })
         (self.present, self.host, self.shards) = (present, host, shards)
     }
@@ -100,7 +102,7 @@ private final class EmbeddedHostSite: AdminPages {
         let directory = replica?.dataDirectory ?? ""
         let page = AdminSite(
             configuration.withAdminAddresses(own, ofShard: shard), replica: member, directory: directory,
-            log: replica?.host.recentLogLines ?? RecentLogLines(), wording: .library(directory: directory), gate: gate,
+            log: replica?.host.recentLogLines ?? RecentLogLines(), wording: replica?.host.wording ?? .swift, gate: gate,
             shard: shard)
         if let replica { page.attach(replica.host) }
         site.add(page, asShard: shard)

@@ -279,7 +279,7 @@ struct Serve: ParsableCommand {
         Announcer.warn(
             format
                 ? "durability is memory: acknowledged commands are in the memory of a quorum of replicas and on no disk; if all of these replicas end, the commands are lost"
-                : "durability is memory, so this replica lost its promises and votes when it ended: its votes do not count yet; \(Advice.forgottenMember)"
+                : "durability is memory, so this replica lost its promises and votes when it ended: its votes do not count yet; \(Advice.forgottenMember.text)"
         )
     }
 }

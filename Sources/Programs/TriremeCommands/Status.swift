@@ -24,6 +24,8 @@ struct Status: ParsableCommand {
 
     @Argument(help: ArgumentHelp("A replica's or a cluster's directory.", valueName: "dir"))
     var directory = ""
+    @Option(help: ArgumentHelp("The same directory, named as for trireme member and trireme backup.", valueName: "dir"))
+    var data: String?
     @Flag(help: "Say what each counter means.")
     var explain = false
     @Flag(help: "Show all details and the counters on a terminal too.")
@@ -40,8 +42,14 @@ struct Status: ParsableCommand {
     @OptionGroup var shard: ShardOption
     @OptionGroup(title: RemoteOptions.title) var remote: RemoteOptions
 
-    func validate() throws {
+    mutating func validate() throws {
         try remote.checkHasAddress()
+        if let data {
+            guard directory.isEmpty || directory == data else {
+                throw ValidationError("two directories are given, one of them with --data: name one")
+            }
+            directory = data
+        }
         if directory.isEmpty && remote.at == nil && !explain {
             throw ValidationError("a replica's or a cluster's directory is missing: trireme status DIR")
         }

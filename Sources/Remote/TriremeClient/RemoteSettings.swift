@@ -1,5 +1,6 @@
 // How a remote client finds its cluster and gets in.
 import TriremeClientProtocol
+import TriremeCore
 
 /// What a ``RemoteCluster``, a ``RemoteService`` or a ``RemoteClient`` is told.
 public struct RemoteSettings: Sendable {
@@ -78,7 +79,7 @@ public struct RemoteSettings: Sendable {
 
     /// Checks all settings, and returns the addresses.
     package func checkedAddresses() throws(TriremeError) -> [Endpoint] {
-        func require(_ holds: Bool, _ sentence: @autoclosure () -> String) throws(TriremeError) {
+        func require(_ holds: Bool, _ sentence: @autoclosure () -> Sentence) throws(TriremeError) {
             guard holds else { throw TriremeError(.invalidArgument, sentence()) }
         }
         try require(
@@ -86,7 +87,8 @@ public struct RemoteSettings: Sendable {
             "addresses has \(addresses.count) entries; 1 to 256 are needed, such as 10.0.0.1:7500")
         try require((1...65_536).contains(outstanding), "outstanding is \(outstanding); it must be 1 to 65536")
         try require(
-            silenceTimeout >= .milliseconds(250), "silenceTimeout is \(silenceTimeout); it must be 250 ms or more")
+            silenceTimeout >= .milliseconds(250),
+            "\(.swift("silenceTimeout is", c: "silence_timeout_ms is")) \(silenceTimeout); it must be 250 ms or more")
         try require(timeout ?? .seconds(1) > .zero, "timeout is \(timeout ?? .zero); it must be above 0")
         try require(
             user == nil || secret != nil,
@@ -96,7 +98,8 @@ public struct RemoteSettings: Sendable {
             "user or secret is too long; they have 64 and 512 bytes at most: give what trireme user add has shown")
         try require(
             (tls?.certificate == nil) == (tls?.privateKey == nil),
-            "tls.certificate and tls.privateKey belong together: give both")
+            "\(.swift("tls.certificate and tls.privateKey", c: "tls_certificate and tls_private_key")) belong together: give both"
+        )
         try SessionID.check(idle: sessionIdle)
         return try addresses.map { (text) throws(TriremeError) in try Endpoint(text, name: "addresses") }
     }

@@ -1,5 +1,6 @@
 // The greeting, the header of a message, and the fields that messages share (docs/reference/client-protocol.md).
 import TriremeConfiguration
+import TriremeCore
 import TriremeRequests
 
 package enum ClientProtocol {
@@ -132,7 +133,9 @@ struct FieldReader {
     mutating func position() throws(Malformed) -> FeedPosition {
         FeedPosition(cluster: try cluster(), slot: try u64(), index: try u32(), number: try u32())
     }
-    mutating func error() throws(Malformed) -> TriremeError { TriremeError(TriremeError.Code(try text()), try text()) }
+    mutating func error() throws(Malformed) -> TriremeError {
+        TriremeError(TriremeError.Code(try text()), Sentence(received: try text()))
+    }
 
     mutating func items() throws(Malformed) -> Items {
         let (count, each) = (Int(try u32()), Int(try u32()))

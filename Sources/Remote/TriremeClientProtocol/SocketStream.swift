@@ -1,5 +1,6 @@
 // A TCP connection that never blocks, with or without TLS.
 import Glibc
+import TriremeConfiguration
 
 #if Encryption
     @_exported import TriremeTLS
@@ -15,7 +16,7 @@ package final class SocketStream {
         case failed(errno: Int32)
         /// The other end speaks no TLS.
         case plaintext
-        case tls(String)
+        case tls(TLSRefusal)
     }
 
     /// A host sends it before a handshake with the cluster's key. No greeting and no TLS record begins with it.

@@ -1,6 +1,7 @@
 // What a listener tells its clients unasked: whether the replica is ready, its clock, the members and the schema. The listener's thread.
 import Trireme
 import TriremeClientProtocol
+import TriremeCore
 import TriremeExecution
 import TriremeRuntime
 
@@ -60,7 +61,7 @@ struct Bulletin {
         let report = host.board.report
         return report.readiness == .ready
             ? "it has turned the client away (\(error.code))"
-            : "it is not ready: \(Wording.library().of(report.reason))"
+            : "it is not ready: \(report.reason.worded(host.wording).text)"
     }
 
     mutating func welcome(_ connection: Connection) {

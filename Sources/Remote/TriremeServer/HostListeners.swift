@@ -45,7 +45,6 @@ package final class HostListeners: Sendable {
     deinit { stop() }
 
     /// It follows the members of the shards that this host serves; `nil` without a `clientPort`.
-    package var map: ShardMap? { mailbox == nil ? nil : directory.map }
 
     package func adopt(_ file: Configuration) throws(TriremeError) {
         directory.ofFile = try file.shardMap

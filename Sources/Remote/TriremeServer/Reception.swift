@@ -113,7 +113,7 @@ struct Reception {
     /// Says why a connection has failed, where that is the client's fault.
     func explain(_ end: SocketStream.End, to connection: Connection) {
         switch end {
-        case .tls(let reason): note(.handshake, of: connection, detail: reason)
+        case .tls(let reason): note(.handshake, of: connection, detail: reason.description)
         case .plaintext:
             note(.plaintext, of: connection)
             let words = StreamBuffer()

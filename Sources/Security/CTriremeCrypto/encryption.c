@@ -100,6 +100,8 @@ void trm_pbkdf2_sha256(const void *password, size_t password_bytes, const void *
     must(PKCS5_PBKDF2_HMAC(password, password_bytes, salt, salt_bytes, rounds, EVP_sha256(), TRM_HASH_BYTES, hash));
 }
 
+void trm_sha1(const void *message, size_t bytes, void *hash) { SHA1(message, bytes, hash); }
+
 void trm_sha256(const void *first, size_t first_bytes, const void *second, size_t second_bytes, void *hash) {
     SHA256_CTX context;
     must(SHA256_Init(&context) && SHA256_Update(&context, first, first_bytes) &&

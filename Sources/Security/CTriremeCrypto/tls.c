@@ -19,6 +19,7 @@ struct trm_tls_context {
 struct trm_tls {
     SSL *connection;
     const char *failure;
+    int failure_kind;
     size_t key_count;
     struct {
         char name[TRM_TLS_KEY_NAME_BYTES];
@@ -204,6 +205,23 @@ size_t trm_tls_take_encrypted(trm_tls *tls, void *to, size_t capacity) {
     return bytes > 0 ? (size_t)bytes : 0;
 }
 
+static int failure_kind(const SSL *connection, int reason) {
+    switch (reason) {
+    case SSL_R_PSK_IDENTITY_NOT_FOUND:
+    case SSL_R_TLSV1_ALERT_UNKNOWN_PSK_IDENTITY: return TRM_TLS_NO_COMMON_KEY;
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED: return TRM_TLS_DATES;
+    case SSL_R_CERTIFICATE_VERIFY_FAILED: break;
+    default: return TRM_TLS_OTHER;
+    }
+    switch (SSL_get_verify_result(connection)) {
+    case X509_V_ERR_CERT_NOT_YET_VALID:
+    case X509_V_ERR_CERT_HAS_EXPIRED: return TRM_TLS_DATES;
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY: return TRM_TLS_NO_ISSUER;
+    default: return TRM_TLS_OTHER;
+    }
+}
+
 static int outcome(trm_tls *tls, int result) {
     if (result > 0) return result;
     int error = SSL_get_error(tls->connection, result);
@@ -214,6 +232,7 @@ static int outcome(trm_tls *tls, int result) {
                              ? X509_verify_cert_error_string(SSL_get_verify_result(tls->connection))
                              : ERR_reason_error_string(first);
     if (reason) tls->failure = reason;
+    tls->failure_kind = failure_kind(tls->connection, ERR_GET_REASON(first));
     ERR_clear_error();
     return TRM_TLS_FAILED;
 }
@@ -223,5 +242,7 @@ int trm_tls_read(trm_tls *tls, void *to, int capacity) { return outcome(tls, SSL
 int trm_tls_write(trm_tls *tls, const void *from, int bytes) {
     return outcome(tls, SSL_write(tls->connection, from, bytes));
 }
+
+int trm_tls_failure_kind(const trm_tls *tls) { return tls->failure_kind; }
 
 const char *trm_tls_failure(const trm_tls *tls) { return tls->failure; }

@@ -62,9 +62,9 @@ struct CertificateReview: Sendable {
         for (from, to) in [(client, server), (server, client), (client, server)] {
             do { _ = try from.read(to: &bytes, capacity: 1 << 16) } catch {
                 // The dates have their own warning, which ends by itself.
-                guard case .refused(let reason) = error, !reason.contains("expired"), !reason.contains("not yet valid")
+                guard case .refused(let reason) = error, reason.kind != .dates
                 else { return nil }
-                return reason
+                return reason.description
             }
             let count = from.takeEncrypted(to: &bytes, capacity: 1 << 16)
             to.received(bytes, count: count)

@@ -24,6 +24,13 @@ package enum Cryptography {
         trm_sha256(first.baseAddress, first.count, second.baseAddress, second.count, hash)
     }
 
+    /// SHA-1 in hexadecimal digits, by which Redis clients name scripts and nodes. It protects nothing.
+    package static func sha1Text(_ message: UnsafeRawBufferPointer) -> String {
+        var hash = [UInt8](repeating: 0, count: TRM_SHA1_BYTES)
+        trm_sha1(message.baseAddress, message.count, &hash)
+        return Hexadecimal.text(hash)
+    }
+
     /// HMAC-SHA-256.
     package static func hmac(key: [UInt8], _ message: [UInt8]) -> [UInt8] {
         var hash = [UInt8](repeating: 0, count: hashBytes)

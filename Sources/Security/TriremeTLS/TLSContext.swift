@@ -67,7 +67,7 @@ package final class TLSContext: @unchecked Sendable {
 package final class TLSSession {
     package enum Failure: Error {
         case closed
-        case refused(String)
+        case refused(TLSRefusal)
     }
 
     private let handle: OpaquePointer
@@ -104,8 +104,13 @@ package final class TLSSession {
         guard result < 0 else { return Int(result) }
         guard result != TRM_TLS_CLOSED else { throw .closed }
         let reason = String(cString: trm_tls_failure(handle))
-        throw .refused(
-            reason.contains("issuer certificate")
-                ? "\(reason), so no trusted authority has signed it: \(TLSFiles.chainAdvice)" : reason)
+        switch Int(trm_tls_failure_kind(handle)) {
+        case TRM_TLS_NO_COMMON_KEY: throw .refused(TLSRefusal(.noCommonKey, reason))
+        case TRM_TLS_DATES: throw .refused(TLSRefusal(.dates, reason))
+        case TRM_TLS_NO_ISSUER:
+            throw .refused(
+                TLSRefusal(.other, "\(reason), so no trusted authority has signed it: \(TLSFiles.chainAdvice)"))
+        default: throw .refused(TLSRefusal(.other, reason))
+        }
     }
 }

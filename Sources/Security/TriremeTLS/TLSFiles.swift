@@ -161,7 +161,7 @@ package enum TLSFiles {
     package static func warning(about chain: [NIOSSLCertificate], in path: String, now: time_t) -> String? {
         let (start, end) = validity(of: chain)
         let subject = "a certificate in \(path.printable)"
-        let renew = "renew it, and send the replica SIGHUP"
+        let renew = "renew it, and have the replica read it again (trireme serve does that at SIGHUP)"
         if end < now { return "\(subject) expired on \(date(end)), so clients refuse it: \(renew)" }
         if start > now {
             return "\(subject) is not valid before \(date(start)), so clients refuse it: check the clocks"

@@ -1,6 +1,7 @@
 // What a host and each of its shards are started with.
 import Logging
 import TriremeControl
+import TriremeCore
 import TriremeExecution
 
 package struct HostStart: Sendable {
@@ -24,6 +25,7 @@ package struct HostStart: Sendable {
     var schema: ServiceSchema?
     /// Set for a `CommutingService`.
     var hasShares: Bool = false
+    package var wording: Wording = .swift
 
     package init(
         _ configuration: Configuration, _ id: Int, _ dataDirectory: String, _ format: Bool, _ joins: Bool,
@@ -74,6 +76,7 @@ package struct ShardStart: Sendable {
     let lead: HostLead
     let keeping: HostKeepers
     let logger: Logger
+    let wording: Wording
     let onFailure: @Sendable (TriremeError) async -> Void
 
     package var id: Int { part.shard }
@@ -83,7 +86,7 @@ package struct ShardStart: Sendable {
         try await Replica(
             part.configuration, id: part.member, dataDirectory: part.directory, format: mode == .format,
             joins: mode == .join, machine: machine, placement: part.placement,
-            beforeVoting: beforeVoting, lead: lead, keeping: keeping, logger: logger,
+            beforeVoting: beforeVoting, lead: lead, keeping: keeping, logger: logger, wording: wording,
             onFailure: onFailure)
     }
 }

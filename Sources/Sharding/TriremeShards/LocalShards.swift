@@ -1,6 +1,7 @@
 // Runs an embedded host's replicas under its supervisor, from tasks.
 import Glibc
 import Synchronization
+import TriremeCore
 import TriremePlacement
 import TriremeServer
 
@@ -19,7 +20,7 @@ final class LocalShards: HostRunner {
         }
         let (parts, base) = try await awayFromTasks {
             Result { () throws(TriremeError) in try Self.open(start) }
-        }.get()
+        }.mapError { $0.worded(start.wording) }.get()
         (self.start, self.starting, self.base) = (start, starting, base)
         present = Mutex(base.configuration)
         let errors = await withTaskGroup { group in
@@ -137,7 +138,7 @@ final class LocalShards: HostRunner {
             let replica = try await starting(
                 ShardStart(
                     part: part, mode: mode, beforeVoting: incarnation.beforeVoting, lead: start.lead,
-                    keeping: base.keepers, logger: part.logger(start.replicaLogger),
+                    keeping: base.keepers, logger: part.logger(start.replicaLogger), wording: start.wording,
                     onFailure: onFailure))
             await awayFromTasks { incarnation.noteStarted() }
             do throws(TriremeError) { try incarnation.route(to: replica) } catch {
@@ -148,8 +149,9 @@ final class LocalShards: HostRunner {
             return nil
         } catch {
             RunningShards[part.directory] = nil
-            _ = await awayFromTasks { noteFailure(part.explain(error)) }
-            return part.explain(error)
+            let explained: TriremeError = part.explain(error).worded(start.wording)
+            _ = await awayFromTasks { noteFailure(explained) }
+            return explained
         }
     }
 

@@ -1,5 +1,6 @@
 // A session at this host's replica, which its first command opens. If the replica leaves the host, the same session goes on at another one.
 import Synchronization
+import TriremeCore
 
 final class SessionLink: ShardLink {
     typealias Continuation = @Sendable (Session?) throws(TriremeError) -> any ShardLink
@@ -41,7 +42,7 @@ final class SessionLink: ShardLink {
             guard !Task.isCancelled, timeLeft != .zero else {
                 throw TriremeError(
                     .notSubmitted,
-                    "the task was cancelled or its time was up before the shard had opened a session: the command was not executed"
+                    "\(.swift("the task was cancelled or its time was up", c: "the time was up")) before the shard had opened a session: the command was not executed"
                 )
             }
         }

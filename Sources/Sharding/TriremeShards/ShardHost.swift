@@ -94,8 +94,6 @@ public final class ShardHost: Sendable {
         steward.start(local)
     }
 
-    /// The map that remote clients get, which follows changes of members; `nil` without a client port.
-    package var servedMap: ShardMap? { local.supervisor.listeners?.map }
     /// Which shard owns each key, as far as this host has learnt of moves.
     public var map: ShardMap { router.map }
 

@@ -91,7 +91,7 @@ package final class ShardSupervisor: Sendable {
     /// Throws for a shard that has failed here, and can be reached nowhere else.
     func checkIsNotAlone(in shard: Int, members: Int) throws(TriremeError) {
         guard members == 1, let status = self[shard], !status.isLeaving, let failure = status.failure else { return }
-        guard callersAreRemote else { throw TriremeError(.stopped, failure.message, cause: failure) }
+        guard callersAreRemote else { throw TriremeError(.stopped, failure.sentence, cause: failure) }
         throw TriremeError(
             .stopped, "shard \(shard) does not run on this host at present, and has no other member: start it again")
     }

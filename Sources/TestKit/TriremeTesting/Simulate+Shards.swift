@@ -23,18 +23,18 @@ public func simulate<Service: TransactionalService>(
         .run(clusters: shards) { try body(SimulatedShards($0)) }
 }
 
-/// Shards in virtual time. It sends each command to the shard of its key, and coordinates transactions and moves as a host does.
+/// Shards in virtual time. It sends each command to the shard of its key, and runs transactions and moves with the code of a real host.
 public final class SimulatedShards<Service: TransactionalService> {
     private let clusters: [SimulatedCluster<Service>]
-    private let coordinator: SimulatedCoordinator
+    private let runs: ShardRuns
     private let coder: ServiceCoder<Service> = .checked
-    /// By range.
-    private var owners: [Int]
+    /// A test may start a transaction within `whileLocked` or `whileCopying`. That gets a host of its own.
+    private var hosts: [CoordinatingHost] = []
+    private var busyHosts: Int = 0
 
-    fileprivate init(_ runs: [Run]) {
+    fileprivate init(_ runs: [Run]) throws {
         clusters = runs.map { SimulatedCluster(service: $0) }
-        coordinator = SimulatedCoordinator(runs, coder.wires.steps)
-        owners = (0..<KeyRange.count).map { $0 * runs.count / KeyRange.count }
+        self.runs = try ShardRuns(runs)
     }
 
     /// The numbers of the shards.
@@ -42,7 +42,7 @@ public final class SimulatedShards<Service: TransactionalService> {
     /// One shard, for its faults, invariants, sessions and events.
     public subscript(shard: Int) -> SimulatedCluster<Service> { clusters[shard] }
     /// The shard that owns a key at present.
-    public func shard(of key: ShardKey) -> Int { owners[key.range] }
+    public func shard(of key: ShardKey) -> Int { runs.atlas.owner(ofRange: key.range) }
 
     /// Submits a command to the shard of its key. It throws `conflict` while a transaction has locked that key.
     @discardableResult public func submit(_ command: Service.Command) throws -> Service.Reply {
@@ -54,12 +54,12 @@ public final class SimulatedShards<Service: TransactionalService> {
     }
     /// Lets time pass in all shards.
     public func advance(by duration: Duration) throws {
-        for shard in shards { try coordinator.synchronize(shard) }
+        for shard in shards { try runs.synchronize(shard) }
         for cluster in clusters { try cluster.advance(by: duration) }
     }
 
     private func cluster(of key: ShardKey) throws -> SimulatedCluster<Service> {
-        try coordinator.synchronize(shard(of: key))
+        try runs.synchronize(shard(of: key))
         return clusters[shard(of: key)]
     }
 
@@ -69,22 +69,32 @@ public final class SimulatedShards<Service: TransactionalService> {
     @discardableResult public func transact(_ commands: [Service.Command], whileLocked: () throws -> Void = {}) throws
         -> TransactionOutcome<Service.Reply>
     {
-        guard !commands.isEmpty else { return .committed([]) }
-        let parts = commands.enumerated().map { TransactionPart(index: $0, bytes: coder.wires.command.encode($1)) }
-        let shares = Dictionary(grouping: parts) { shard(of: Service.key(of: commands[$0.index])) }.sorted {
-            $0.key < $1.key
+        let parts: [Coordinator.Command] = commands.map {
+            Coordinator.Command(ranges: [Service.key(of: $0).range], bytes: coder.wires.command.encode($0))
         }
-        let verdict = try coordinator.decide(
-            among: shares.map(\.key), commandCount: commands.count, whileLocked: whileLocked
-        ) {
-            .prepare($0, member: $1, commands: shares[$1].value)
+        // Only an outer call can hold a lock, and it keeps it until this one has returned.
+        let timeout: Duration = busyHosts > 0 ? .milliseconds(50) : Retries.lockTimeout
+        var isPending: Bool = Set(parts.map { runs.atlas.owner(ofRange: $0.ranges[0]) }).count > 1
+        let outcome: Coordinator.Outcome = try coordinate { step in
+            if case .commit = step, exchange(&isPending, with: false) { try whileLocked() }
+        } _: { (coordinator) async throws(TriremeError) in
+            try await coordinator.transact(parts, timeout: timeout)
         }
-        switch verdict {
-        case .commit(let replies): return .committed(try replies.map(coder.decode(reply:)))
-        case .abort(.declined(let reply), _):
-            return .declined(command: reply.index, try coder.decode(reply: reply.bytes))
-        default: throw SimulatedCoordinator.error(verdict, of: "the transaction")
+        switch outcome {
+        case .committed(let replies, _): return .committed(try replies.map(coder.decode(reply:)))
+        case .declined(let reply): return .declined(command: reply.index, try coder.decode(reply: reply.bytes))
         }
+    }
+
+    private func coordinate<Value: Sendable>(
+        before: (TransactionStep) throws -> Void,
+        _ work: @escaping @Sendable (Coordinator) async throws(TriremeError) -> Value
+    ) throws -> Value {
+        if hosts.count == busyHosts { hosts.append(CoordinatingHost(runs, coder.wires.steps, number: busyHosts)) }
+        let host: CoordinatingHost = hosts[busyHosts]
+        busyHosts += 1
+        defer { busyHosts -= 1 }
+        return try host.run(before: before, work)
     }
 
     /// Moves ranges to a shard, from wherever they are.
@@ -104,14 +114,22 @@ public final class SimulatedShards<Service: TransactionalService> {
         guard shards.contains(shard) else {
             throw TriremeError(.invalidArgument, "there is no shard \(shard); the shards are 0 to \(shards.count - 1)")
         }
-        let wanted = try KeyRanges(checking: ranges).all
-        for source in shards where source != shard {
-            var rest = wanted.filter { owners[$0] == source }[...]
-            while case let some = rest.prefix(RangeMove.rangesMaximum), !some.isEmpty {
-                try coordinator.move(KeyRanges(some), from: source, to: shard, whileCopying: between)
-                for range in some { owners[range] = shard }
-                rest = rest.dropFirst(some.count)
+        let wanted = try KeyRanges(checking: ranges)
+        let touched: [Int] = Set(wanted.all.map(runs.atlas.owner) + [shard]).sorted()
+        guard touched.count > 1 else { return }
+        try coordinate { step in
+            if case .stream(.freeze) = step { try between() }
+        } _: { (coordinator) async throws(TriremeError) in
+            var failure: TriremeError?
+            do throws(TriremeError) {
+                _ = try await Mover(coordinator, to: shard, pace: .full).move(wanted, progress: nil)
+            } catch { failure = error }
+            // A real host has the shards drop what has left them, or what came in vain, in the background.
+            for shard in touched where try await coordinator.rounds.streams(of: shard, .linearizable)?.canStream == true
+            {
+                while try await coordinator.rounds.send(.clear, to: shard) == .waiting {}
             }
+            if let failure { throw failure }
         }
     }
 }

@@ -65,7 +65,7 @@ import TriremeCore
         #expect((single.core.fatal == nil) == (isWitness == (role == .witness)))
     }
     @Test func aFounderDoesNotStartAsAWitness() {
-        #expect(Single(isWitness: true).core.fatal?.contains("was started as a witness") == true)
+        #expect(Single(isWitness: true).core.fatal?.text.contains("was started as a witness") == true)
     }
 
     // MARK: Whose quorums count
@@ -111,7 +111,7 @@ import TriremeCore
     @Test func anotherNumberOfFoundersEndsAReplica() throws {
         let single = Single(members: 4)
         single.tell(try Shape.three.with(.voter, 3).inEpoch(3), founders: 3)
-        #expect(single.core.fatal?.hasPrefix("the cluster was founded with 3 members") == true)
+        #expect(single.core.fatal?.text.hasPrefix("the cluster was founded with 3 members") == true)
     }
     // ◆
     @Test func noEpochWithOthersBeginsWhileTheLogTakesItselfForAlone() throws {

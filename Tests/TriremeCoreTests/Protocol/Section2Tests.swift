@@ -90,7 +90,7 @@ import TriremeCore
         acceptor.append(batch(1, 1))
         acceptor.propose(b(1, 1), slot: 1, cut(nil, batch(1, 1, salt: 5)))
         #expect(acceptor.turn().votes == [])
-        #expect(acceptor.core.fatal?.contains("a batch of replica 1") == true)
+        #expect(acceptor.core.fatal?.text.contains("a batch of replica 1") == true)
     }
     @Test(arguments: [false, true]) func otherContentThanWasDecidedEndsTheReplica(isLate: Bool) {
         let learner = Single()
@@ -105,7 +105,7 @@ import TriremeCore
             learner.append(batch(1, 1))
             while learner.core.nextExecution() != nil {}
         }
-        #expect(learner.core.fatal?.contains("a batch of replica 1") == true)
+        #expect(learner.core.fatal?.text.contains("a batch of replica 1") == true)
     }
     // A ballot of another epoch has no say.
     @Test func anotherEpochsBallotIsIgnored() {

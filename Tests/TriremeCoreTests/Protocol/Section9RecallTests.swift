@@ -119,7 +119,7 @@ extension [Effect] {
         _ = single.turn(milliseconds: 1)
         let isForgetful = single.core.isForgetful
         #expect(isForgetful)
-        #expect(single.core.recalling.exposure?.sentence.contains("replica 1 remembers") == true)
+        #expect(single.core.recalling.exposure?.sentence.text.contains("replica 1 remembers") == true)
         #expect(single.core.recalling.exposure?.usedGeneration == nil)
         single.prepare(b(9, 2))
         single.propose(b(9, 2), slot: 4, first: 4, .nothing)
@@ -178,7 +178,7 @@ extension [Effect] {
         single.memory(from: 2) { _ in }
         _ = single.turn(milliseconds: 500)
         #expect(single.core.recalling.exposure?.usedGeneration == Generation(epoch: 1, counter: counter))
-        #expect(single.core.recalling.exposure?.sentence.contains("old copy") == true)
+        #expect(single.core.recalling.exposure?.sentence.text.contains("old copy") == true)
         let isDue = single.core.isStatusDue
         #expect(isDue == false)
     }

@@ -125,7 +125,7 @@ import TriremeCore
                     $0.put(entry, members: 3)
                 })
         }
-        #expect(single.core.fatal?.contains("slot 1") == true)
+        #expect(single.core.fatal?.text.contains("slot 1") == true)
     }
     @Test func behindEverybodysOldestItSaysSo() {
         let single = Single()

@@ -91,7 +91,7 @@ import TriremeStorage
                 while let i = disk.pending.firstIndex(where: { !holdsSuperblock || $0.file != .superblock }) {
                     disk.complete(i)
                 }
-                while let notice = engine.takeNotice() { notices.append(notice) }
+                while let notice = engine.takeNotice() { notices.append(notice.text) }
             }
         }
         /// Submits so many batches, one after another.

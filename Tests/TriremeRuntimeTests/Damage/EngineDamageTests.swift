@@ -104,7 +104,7 @@ import TriremeTransport
         var generation: Generation { engine.settings.generation }
         var durableIndex: LogIndex { engine.log.durableIndex }
         var snapshotSlot: UInt64? { engine.log.snapshotDescription?.slot }
-        func takeNotice() -> String? { engine.takeNotice() }
+        func takeNotice() -> String? { engine.takeNotice()?.text }
     }
     /// A disk with batches 1 … 4 of lane 1 and a vote that covers them, all vouched for.
     func written() throws -> ScriptedDisk {
@@ -341,7 +341,7 @@ import TriremeTransport
         var notices: [String] = []
         for _ in 0..<50 {
             turns(20, &engine, crashed)
-            while let notice = engine.takeNotice() { notices.append(notice) }
+            while let notice = engine.takeNotice() { notices.append(notice.text) }
         }
         #expect(notices.count == 2 && notices.allSatisfy { $0.contains("obody else has them") }, "\(notices)")
         let (failure, executed, sealed) = (engine.failure, engine.counters.executedBatches, later.toSeal == 0)

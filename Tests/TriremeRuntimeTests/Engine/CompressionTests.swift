@@ -61,7 +61,7 @@ import TriremeStorage
         payload[4] ^= 1
         let outcome = BatchExpander(knows: Self.able).expand(batch, payload: payload)
         guard case .failed(let reason) = outcome else { return #expect(Bool(false)) }
-        #expect(reason.hasPrefix("memory:"))
+        #expect(reason.text.hasPrefix("memory:"))
     }
 
     // MARK: An engine
@@ -152,7 +152,7 @@ import TriremeStorage
         let stopped = disk.afterCrash()
         let (before, lacking) = (stopped.files, Versions(level: Versions.compressionLevel, machine: 1))
         let error = #expect(throws: StorageError.self) { _ = try run(stopped, knows: lacking, offers: lacking) }
-        #expect(error?.message == Versions.compressionRefusal && stopped.files == before)
+        #expect(error?.sentence == Versions.compressionRefusal && stopped.files == before)
     }
 
     /// The application waits for its threads at the batch that does not expand, and so has room for more than the engine expects.

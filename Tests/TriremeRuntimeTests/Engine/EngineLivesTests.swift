@@ -60,7 +60,7 @@ import TriremeTransport
             turns(2)
             body.deallocate()
         }
-        func takeNotice() -> String? { engine.takeNotice() }
+        func takeNotice() -> String? { engine.takeNotice()?.text }
         var failure: String? { engine.failure?.description }
         var generation: Generation { engine.settings.generation }
         var executedSlot: UInt64 { engine.core.executor.slot }

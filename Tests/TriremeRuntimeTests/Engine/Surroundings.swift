@@ -103,7 +103,7 @@ final class Surroundings {
     }
     func takeNotices() -> [String] {
         var notices: [String] = []
-        while let notice = tally.notices.take() { notices.append(notice) }
+        while let notice = tally.notices.take() { notices.append(notice.text) }
         return notices
     }
 }

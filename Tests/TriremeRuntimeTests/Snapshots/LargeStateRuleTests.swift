@@ -36,8 +36,8 @@ import TriremeStorage
         var advice = LogSizeAdvice(settings)
         let log = LogGeometry(segmentBytes: 64 << 20, segments: 19)
         let lines = [300, 640, 700].map { advice.noteSnapshot(stateBytes: $0 << 20, loggedBytes: 400 << 20, in: log) }
-        #expect(lines.map { $0?.contains("set log.segments to 30 or more") } == [nil, true, nil])
+        #expect(lines.map { $0?.text.contains("set log.segments to 30 or more") } == [nil, true, nil])
         let later = [700, 1_280].map { advice.noteSlowedWrites(stateBytes: $0 << 20, wantedBytes: 0, in: log) }
-        #expect(later.map { $0?.contains("set log.segments to 60 or more") } == [nil, true])
+        #expect(later.map { $0?.text.contains("set log.segments to 60 or more") } == [nil, true])
     }
 }

@@ -89,7 +89,7 @@ import TriremeTransport
                 _ = engine.turn(now: now, wallClock: 1)
                 while let i = disk.pending.firstIndex(where: isOver) { disk.complete(i) }
                 answer()
-                while let notice = engine.takeNotice() { notices.append(notice) }
+                while let notice = engine.takeNotice() { notices.append(notice.text) }
             }
         }
         private func isOver(_ operation: ScriptedDisk.Operation) -> Bool {

@@ -55,7 +55,7 @@ import TriremeTransport
                 _ = engine.turn(now: now, wallClock: 1)
                 if disk.pending.count(where: { !$0.isWrite }) > reads { readsBegun.append(now) }
                 while let i = disk.pending.firstIndex(where: { $0.isWrite || isOver() }) { disk.complete(i) }
-                while let notice = engine.takeNotice() { notices.append(notice) }
+                while let notice = engine.takeNotice() { notices.append(notice.text) }
             }
         }
         private func isOver() -> Bool { now >= (readsBegun.last ?? 0) + readNanoseconds }

@@ -30,7 +30,7 @@ struct MissingFileTests {
         guard let result = try? verify(path), case .starts(let start) = result.verdict else { return (.refuses, false) }
         return (
             .starts(
-                endOffset: start.endOffset, records: start.records, loss: start.loss,
+                endOffset: start.endOffset, records: start.records, loss: start.loss?.text,
                 isForgetful: start.isForgetful || start.loss != nil, hasSnapshot: start.unreadableSnapshot == nil),
             result.isWhole
         )

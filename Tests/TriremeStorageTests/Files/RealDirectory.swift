@@ -86,7 +86,7 @@ func start(
         RingDevice(directory), identity: TriremeStorageTests.owner, geometry: geometry, members: 3,
         options: smallOptions(), visit: { recovered.take($0) })
     var found = FoundDirectory(
-        content: recovered.content, wrongPayloads: recovered.wrongPayloads, loss: log.recovery.loss,
+        content: recovered.content, wrongPayloads: recovered.wrongPayloads, loss: log.recovery.loss?.text,
         endOffset: log.recovery.endOffset, records: log.recovery.records, isForgetful: log.isForgetful)
     do {
         try log.readSnapshotNow { (_, _) throws(StorageError) in }

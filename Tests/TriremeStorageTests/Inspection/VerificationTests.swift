@@ -39,6 +39,23 @@ struct VerificationTests {
         }
     }
 
+    @Test(arguments: [false, true]) func besideAWriterAWalkStopsAtTheFirstEnd(isInUse: Bool) throws {
+        let sample = try SampleLog()
+        let (before, last) = (sample.records[sample.records.count - 2], sample.records[sample.records.count - 1])
+        let disk = ScriptedDisk(copyOf: sample.disk)
+        disk.flip(.segment(small.file(last.offset)), at: Int(small.place(last.offset)))
+        var inspection = try LogInspection.open(ScriptedDevice(disk))
+        inspection.isInUse = isInUse
+        let end = try inspection.walk { (finding) throws(StorageError) in
+            // The last record arrives after the walk has read ahead.
+            if case .record(let record) = finding, record.header.offset == before.offset {
+                disk.files = sample.disk.files
+            }
+            return true
+        }
+        #expect((end?.offset == last.offset) == isInUse && end?.end == .clean)
+    }
+
     @Test("a payload, at its first, a middle and its last byte")
     func payload() throws {
         let sample = try SampleLog()

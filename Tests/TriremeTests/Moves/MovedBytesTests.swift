@@ -125,9 +125,13 @@ extension ShardHostTests {
         /// Submits two commands for the moved account. The client reads the first one's notice only when the second one is outstanding.
         private func end(_ source: ServiceHost<Bank>, duringDrainOf client: RoutingClient) async throws {
             let (command, key) = (try deposit(1), Array("\(account)".utf8))
+            let before = try source.raw.replicas[0]!.counter("ownCommands")
             #expect(client.submit(command, key: key, tag: 0))
-            for _ in 0..<20 { _ = await thrown { try await source.raw.replicas[0]!.submit(command) } }
-            try await Task.sleep(for: .milliseconds(500))
+            try await eventually { try source.raw.replicas[0]!.counter("ownCommands") > before }
+            // The listener has sent that notice by the time it has sent a later one.
+            let settings = RemoteSettings(addresses: source.raw.configuration.guideAddresses)
+            let later = try await RemoteCluster(settings.ofShard(RemoteShards(settings).map.shards[0]))
+            #expect(await thrown { try await later.submit(command) }?.code == .conflict)
             source.stop()
             #expect(client.submit(command, key: key, tag: 1))
         }

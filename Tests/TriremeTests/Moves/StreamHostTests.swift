@@ -65,13 +65,6 @@ extension ShardHostTests {
             }
             return hosts
         }
-        private func eventually(_ holds: () async throws -> Bool) async throws {
-            let end = ContinuousClock.now + .seconds(60)
-            while try await !holds() {
-                try #require(.now < end)
-                try await Task.sleep(for: .milliseconds(20))
-            }
-        }
         private func isClean(_ shard: Int, of host: ServiceHost<Exchange>) async throws -> Bool {
             let report = try await TransactionRounds(host.raw.router, .init()).streams(of: shard, .linearizable)
             return report?.traces.isEmpty == true && report?.clearing == nil

@@ -33,10 +33,6 @@ func tally(_ bytes: some Collection<UInt8>) -> UInt64 {
     Array(bytes.prefix(8)).withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
 }
 
-func eventually(_ holds: () async throws -> Bool) async throws {
-    while try await !holds() { try await Task.sleep(for: .milliseconds(10)) }
-}
-
 /// Runs what sleeps on a thread of its own.
 func onThread<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws -> Value {
     try await withCheckedThrowingContinuation { waiter in

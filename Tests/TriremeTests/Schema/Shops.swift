@@ -1,5 +1,6 @@
 // A service whose commands and whose books each change over three releases. Any commands go with any books.
 import Foundation
+import Testing
 import Trireme
 
 protocol ShopCommand: Sendable {

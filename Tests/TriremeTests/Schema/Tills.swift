@@ -1,4 +1,5 @@
 // A small service, and what it looks like after one edit each.
+import Testing
 import Trireme
 import TriremeClient
 import TriremeServer

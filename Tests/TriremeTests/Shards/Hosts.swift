@@ -30,6 +30,7 @@ final class Hosts {
             _ in machine
         }
         running[id] = host
+        for replica in host.replicas.values { replica.watch() }
         return host
     }
     func start<Service: ShardedService & Sendable>(_ id: Int, format: Bool = false, service: Service)
@@ -40,6 +41,7 @@ final class Hosts {
             _ in service
         }
         running[id] = host.raw
+        for replica in host.raw.replicas.values { replica.watch() }
         return host
     }
     func startAll() async throws -> [ShardHost] {

@@ -9,9 +9,6 @@ import TriremeStorage
 
 /// One thread at a time uses the socket, and `queue` alone the tickets. It does not keep the replica alive.
 package final class ReplicaControl: @unchecked Sendable {
-    package static let replacedSnapshot: String =
-        "the replica replaced its snapshot before it was sent, or its disk has lost some of it: use a faster link, or ask another replica"
-
     /// `nil` where there can be none: the replica runs without it.
     let socket: ControlSocket?
     /// Of a shard.
@@ -91,7 +88,7 @@ package final class ReplicaControl: @unchecked Sendable {
                 }
                 return nil
             } catch {
-                return error.code == .damaged && image == nil ? Self.replacedSnapshot : "\(error)"
+                return error.code == .damaged && image == nil ? Cause.snapshotReplaced.refusal().text : "\(error)"
             }
         }
     }
@@ -116,7 +113,8 @@ package final class ReplicaControl: @unchecked Sendable {
             }
             return "yes"
         case "barrier":
-            try host.checkBackupSource(refusesOutvoted: true)
+            // A command with --allow-stale asks for no barrier.
+            try host.checkBackupSource(allowsOutvoted: false)
             return barriers.add((host.beginBarrier(), .now))
         case "barrier-passed" where words.count == 2:
             let (errand, since) = try barriers.find(words[1])
@@ -125,7 +123,7 @@ package final class ReplicaControl: @unchecked Sendable {
             guard report.isUnresponsive, .now > since + .seconds(5) else { return "no" }
             throw ControlError("this replica is not ready, since \(report.reason); back up another member")
         case "snapshot":
-            try host.checkBackupSource(refusesOutvoted: true)
+            try host.checkBackupSource(allowsOutvoted: true)
             return configuration.durability == .disk
                 ? askForSnapshot(at: host) : "image " + images.add(try host.beginImage())
         case "snapshot-taken" where words.count == 2:
@@ -135,7 +133,7 @@ package final class ReplicaControl: @unchecked Sendable {
             return try host.begunSnapshot(snapshotRequest(words[1])).map(String.init) ?? "no"
         case "image-bytes" where words.count == 2: return yes(try images.find(words[1]).image != nil)
         case "snapshot-bytes" where words.count == 1:
-            try host.checkBackupSource(refusesOutvoted: true)
+            try host.checkBackupSource(allowsOutvoted: true)
             return "yes"
         case "hold-upgrades", "release-upgrades":
             guard !host.isWitness || lead == nil else { return "witness" }
@@ -149,7 +147,7 @@ package final class ReplicaControl: @unchecked Sendable {
             host.allowReadmission()
             if report.isInNewestEpoch, report.quorums?.isAnyQuorum(alone: ReplicaID(report.me)) == true {
                 return
-                    "this replica alone is a quorum, so the others cannot readmit it: \(Advice.staleBackup)"
+                    "this replica alone is a quorum, so the others cannot readmit it: \(Advice.staleBackup.text)"
             }
             return "this replica's votes count again once the members that vote are a quorum, and have readmitted it"
         case "resync":
@@ -261,7 +259,7 @@ package final class ReplicaControl: @unchecked Sendable {
             return member.isAcceptor
                 ? "it was replaced, and its new machine has not started" : "its machine has not started with --join"
         }
-        if let defect = member.defect { return "it \(defect)" }
+        if let defect = member.defect { return "it \(defect.text)" }
         guard member.isJoining else { return nil }
         let state = member.isHeard ? "has \(member.slotsBehind.grouped) slots left to catch up" : "is not heard"
         return "it joins as a \(member.nextRole), and \(state)"

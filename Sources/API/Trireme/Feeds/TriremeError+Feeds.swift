@@ -3,15 +3,17 @@ import TriremeCore
 import TriremeExecution
 
 extension TriremeError {
-    private static func setting(_ kind: FeedKind) -> String {
-        "Configuration.feeds." + (kind == .events ? "eventBytes" : "commandBytes")
+    private static func setting(_ kind: FeedKind) -> Sentence {
+        kind == .events
+            ? "\(.swift("Configuration.feeds.eventBytes", c: "event_bytes"))"
+            : "\(.swift("Configuration.feeds.commandBytes", c: "command_bytes"))"
     }
 
     static func trimmed(_ kind: FeedKind, oldest: FeedPosition) -> TriremeError {
         TriremeError(
             .trimmed,
             "this replica no longer has the \(kind) up to position \(oldest): go on after that one or ask another replica, and keep more with "
-                + "a hold or \(setting(kind))", cause: TrimmedFeed(oldest: oldest))
+                + "a hold or \(setting(kind))" as Sentence, cause: TrimmedFeed(oldest: oldest))
     }
     static func notCopied(_ kind: FeedKind, oldest: FeedPosition) -> TriremeError {
         TriremeError(
@@ -23,6 +25,7 @@ extension TriremeError {
         TriremeError(
             .invalidConfiguration,
             "this replica keeps no \(kind), since \(setting(kind)) is 0 and no hold asks for them: raise it, or make a hold"
+                as Sentence
         )
     }
     static func unreadable(_ kind: FeedKind, _ reason: String) -> TriremeError {
@@ -66,18 +69,19 @@ extension TriremeError {
     static func holdBound(_ bound: Int, most: Int) -> TriremeError {
         TriremeError(
             .invalidArgument,
-            "atMostBytes is \(bound); it must be at least 1, and at most Configuration.feeds.holdBytes, which is \(most)"
+            "\(.swift("atMostBytes", c: "bound_bytes")) is \(bound); it must be at least 1, and at most \(.swift("Configuration.feeds.holdBytes", c: "hold_bytes")), which is \(most)"
         )
     }
     init(_ outcome: HoldControl.Outcome, of hold: Hold) {
         let name = String(decoding: hold.name, as: UTF8.self).debugDescription
-        let message =
+        let message: Sentence =
             switch outcome {
             case .tooMany:
                 "the cluster has \(Hold.countMaximum) holds, which is the most: release one before you make \(name)"
             case .otherKind:
                 "the hold \(name) exists, and is not one of \(hold.kind): choose another name, or release it"
-            case .unknown, .done: "the hold \(name) was released: make it again with Replica.hold"
+            case .unknown, .done:
+                "the hold \(name) was released: make it again with \(.swift("Replica.hold", c: "trireme_set_hold"))"
             }
         self.init(.invalidArgument, message)
     }

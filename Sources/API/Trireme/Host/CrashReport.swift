@@ -1,8 +1,9 @@
 // What a start says when the process before ended inside the state machine.
+import TriremeCore
 import TriremeRuntime
 
 package enum CrashReport {
-    package static func sentence(_ call: MachineCall, directory: String) -> String {
+    package static func sentence(_ call: MachineCall, directory: String) -> Sentence {
         guard call.kind != .agent else {
             return "agent: the last process ended in an agent's call; if it trapped there, fix the agent"
         }
@@ -16,6 +17,6 @@ package enum CrashReport {
         let quoted = "'" + directory.replacing("'", with: "'\\''") + "'"
         return
             "\(found). If a command made it trap, every start traps again until the state machine is fixed. To see the commands, run: trireme log "
-            + "inspect \(quoted) --lane \(call.lane) --batch \(call.batch). To go on without them, use trireme recover --before-slot \(call.slot)"
+            + "inspect \(quoted) --lane \(call.lane) --batch \(call.batch). To go on without them, use \(.recoverBefore) \(call.slot)"
     }
 }

@@ -12,7 +12,7 @@ struct OutgrownMark {
         throw TriremeError(.storage, Advice.outgrown)
     }
 
-    func note(failure: String?) {
-        if failure?.hasSuffix(Advice.outgrown) == true { _ = file.write(Array((Advice.outgrown + "\n").utf8)) }
+    func note(failure: Sentence?) {
+        if failure?.cause == .outgrown { _ = file.write(Array((Advice.outgrown.text + "\n").utf8)) }
     }
 }

@@ -3,6 +3,7 @@ import Dispatch
 import Glibc
 import Logging
 import Synchronization
+import TriremeCore
 import TriremeRuntime
 
 package final class ReplicaLog: Sendable {
@@ -12,7 +13,7 @@ package final class ReplicaLog: Sendable {
     private static let flushMilliseconds: UInt64 = 1_000
     private let relay: Relay
     private let logger: Logger
-    private let wording: Wording
+    let wording: Wording
     private let dropped = Atomic(0)
     /// An admin page may outlive its replica. A queue then takes the place of the thread: `nil` until then, and else the lines that wait there.
     private let lateLines: Mutex<UInt64?> = Mutex(nil)
@@ -30,7 +31,7 @@ package final class ReplicaLog: Sendable {
     /// Any thread. It never waits for the logger.
     package func tell(_ line: LogLine) {
         write { [self] in
-            let text = wording.of(line.text)
+            let text = line.sentence.worded(wording).text
             recent.note(text, isWarning: line.isWarning)
             logger.log(level: line.isWarning ? .warning : .info, "\(text)")
         }

@@ -50,8 +50,8 @@ extension Envelope {
         guard id.session.number != 0 else { return .sessionEnded }
         return TriremeError(
             .invalidArgument,
-            "the command's number is \(id.number), and oldestUnanswered is \(id.oldestUnanswered); a number must be 0 to "
-                + "\(Limits.sessionWindow - 1) above that, and below 2^61: wait for older outcomes, or take the numbers from SessionNumbers"
+            "the command's number is \(id.number), and \(.oldestUnanswered) is \(id.oldestUnanswered); a number must be 0 to "
+                + "\(Limits.sessionWindow - 1) above that, and below 2^61: wait for older outcomes\(.notForC(", or take the numbers from SessionNumbers"))"
         )
     }
 }

@@ -17,15 +17,16 @@ extension TriremeError {
         .sessionEnded, "the session is closed or has expired, so nothing more of it is executed: open a new one")
     static let tooManySessions = TriremeError(
         .tooManySessions,
-        "as many sessions are open as Configuration.sessions.maximum allows: close some, wait until idle ones expire, or raise it"
+        "as many sessions are open as \(.swift("Configuration.sessions.maximum", c: "maximum_sessions")) allows: close some, wait until idle ones expire, or raise it"
     )
     static let replyDropped = TriremeError(
         .replyDropped,
-        "the command was executed, and its reply was not kept: read the state; for a retry raise Configuration.sessions.replyBytes "
-            + "or keptMebibytes, and otherwise replyBudgetMebibytes, unless an upgrade has changed the type of replies")
+        "the command was executed, and its reply was not kept: read the state; for a retry raise "
+            + "\(.swift("Configuration.sessions.replyBytes or keptMebibytes", c: "session_reply_bytes or session_kept_mebibytes")), "
+            + "and otherwise replyBudgetMebibytes, unless an upgrade has changed the type of replies")
     static let numberRetired = TriremeError(
         .numberRetired,
-        "the command's number is below an oldestUnanswered that its session has sent, so its outcome is forgotten: give a new command a new number"
+        "the command's number is below an \(.oldestUnanswered) that its session has sent, so its outcome is forgotten: give a new command a new number"
     )
     static let malformedEnvelope = TriremeError(
         .internal,

@@ -1,6 +1,7 @@
 // What answers the operator's commands, through the socket in a data directory or through an admin address.
 import Synchronization
 import TriremeConfiguration
+import TriremeCore
 
 /// A request and its answer are one line each.
 package protocol Control: AnyObject, Sendable {
@@ -19,9 +20,12 @@ package enum ControlAnswer: Sendable {
 }
 
 /// Why a request is refused, or has no answer.
-package struct ControlError: Error, CustomStringConvertible {
-    package let description: String
-    package init(_ description: String) { self.description = description }
+package struct ControlError: Explained, CustomStringConvertible {
+    package let sentence: Sentence
+    package var description: String { sentence.text }
+    @_disfavoredOverload
+    package init(_ description: some StringProtocol) { sentence = Sentence(String(description)) }
+    package init(_ sentence: Sentence) { self.sentence = sentence }
 }
 
 /// Leads from a shard's replica to its host, which starts later. It does not keep the host alive.

@@ -1,5 +1,6 @@
 // DIR/control: how another terminal asks a running local cluster, or a replica, for something. One line each way.
 import Glibc
+import TriremeCore
 
 /// The listening side. One thread at a time serves it.
 package final class ControlSocket: @unchecked Sendable {
@@ -124,7 +125,9 @@ package final class ControlSocket: @unchecked Sendable {
             guard errno != EAGAIN else { throw NoAnswer(directory: directory, seconds: timeoutSeconds) }
             throw ControlError("the process in \(directory) ended before it answered")
         }
-        guard answer.hasPrefix(done) else { throw ControlError(String(answer.dropFirst(refused.count))) }
+        guard answer.hasPrefix(done) else {
+            throw ControlError(Sentence(received: String(answer.dropFirst(refused.count))))
+        }
         return try rest(String(answer.dropFirst(done.count)), connection)
     }
 

@@ -39,7 +39,7 @@ extension MemberChangePlan {
             return
         }
         if change.address != 0, let reason = Self.refusal(of: change.address, for: id, report, force: force) {
-            throw TriremeError(.invalidArgument, "\(place) cannot be the address of member \(id): \(reason)")
+            throw TriremeError(.invalidArgument, "\(place) cannot be the address of member \(id): " + reason)
         }
         let staysInPlace = change.address == 0 || change.address == member.address
         // Without an address, a machine that has joined is itself given the place.
@@ -48,7 +48,7 @@ extension MemberChangePlan {
             throw TriremeError(
                 .invalidArgument,
                 "member \(id) \(member.isVoting && member.isHealthy ? "is healthy" : "runs") at \(place), and replacing it shuts that machine out for good, so nothing was changed: check the number, "
-                    + "stop the member first, or add --force")
+                    + "stop the member first, or add \(.force)")
         }
         var rest = report.healthyVoters
         rest.remove(change.member)
@@ -56,7 +56,7 @@ extension MemberChangePlan {
             throw TriremeError(
                 .unavailable,
                 "without member \(id), the members that vote (\(Self.list(rest))) are not a quorum, so nothing was changed: check the number, and bring "
-                    + "back those that are down, with --join at the same address if the data is lost; trireme member list shows them\(report.defects)"
+                    + "back those that are down, with \(.join) at the same address if the data is lost; \(.memberList) shows them\(report.defects)"
             )
         }
         self.member = id
@@ -93,7 +93,8 @@ extension MemberChangePlan {
     }
 
     /// Why a member cannot be at an address.
-    package static func refusal(of address: IPAddress, for member: Int, _ report: ReplicaReport, force: Bool) -> String?
+    package static func refusal(of address: IPAddress, for member: Int, _ report: ReplicaReport, force: Bool)
+        -> Sentence?
     {
         guard !address.isLinkLocalV6 else { return "it is link-local; give the interface one such as fd00::9" }
         guard address.isOfMachine, address.isV6 || address.low >> 24 != 0 else {
@@ -109,7 +110,7 @@ extension MemberChangePlan {
         }
         let owners = report.ids.filter { report.members[$0].address == address }
         guard let owner = owners.first, !force, !address.isLoopback, !owners.contains(member) else { return nil }
-        return "member \(owner) is there; add --force if both shall share that machine"
+        return "member \(owner) is there; add \(.force) if both shall share that machine"
     }
 
     package static func list(_ members: MemberSet) -> String {

@@ -53,8 +53,8 @@ package struct RolePlanner {
         }
         if let id = there.first, !isShared {
             throw Self.invalid(
-                "member \(id) is at \(place) already (\(report.members[id].roleText)): give it another role with trireme member role, or "
-                    + "name a vacant number with --id and add --force if two members shall share that machine")
+                "member \(id) is at \(place) already (\(report.members[id].roleText)): give it another role with \(.memberRole), or "
+                    + "name a vacant number with \(.id) and add \(.force) if two members shall share that machine")
         }
         guard let id = wanted ?? report.lowestVacant else {
             throw Self.invalid("the cluster has \(Limits.members) members, and no more are possible: remove one first")
@@ -67,7 +67,7 @@ package struct RolePlanner {
         guard role != .witness || configuration.durability == .disk else {
             throw Self.invalid("a witness needs a disk, and durability is \"memory\": add a voter instead")
         }
-        let naming = "trireme member role, and name the new quorums with --quorums, --grid, --groups or --rules"
+        let naming: Sentence = "\(.memberRole), and name the new quorums with \(.quorumFlags)"
         guard role != .voter || quorums.areMajorities else {
             throw Self.invalid(
                 "the quorums \(quorums) are not majorities, so the cluster cannot choose those with another voter: add the member as a "
@@ -78,7 +78,7 @@ package struct RolePlanner {
             ? ""
             : quorums.areMajorities
                 ? ", and becomes a \(role.rawValue) once it has caught up"
-                : ". The quorums are not majorities, so promote it yourself with \(naming)"
+                : ". The quorums are not majorities, so promote it yourself with \(naming.text)"
         return try judge(change, next, "Member \(id) at \(place) joins as a learner\(then).")
     }
 
@@ -101,7 +101,7 @@ package struct RolePlanner {
         }
         let next = try step(change)
         if !member.isAcceptor, acceptors.contains(id), let defect = member.defect {
-            throw TriremeError(.unavailable, "member \(id) cannot vote, and nothing was changed, since it \(defect)")
+            throw TriremeError(.unavailable, "member \(id) cannot vote, and nothing was changed, since it " + defect)
         }
         if !member.isAcceptor, acceptors.contains(id), !isCaughtUp(member) {
             guard !member.isDeaf else {
@@ -113,7 +113,7 @@ package struct RolePlanner {
             throw TriremeError(
                 .unavailable,
                 "member \(id) \(member.isPresent ? "has not caught up" : "is not heard"), so it cannot vote yet, and nothing was changed: "
-                    + "try again when trireme member list shows it close behind")
+                    + "try again when \(.memberList) shows it close behind")
         }
         let what = role.map { "becomes a \($0.rawValue)" } ?? "is removed for good"
         let isRunning = role == nil && member.isPresent
@@ -151,16 +151,16 @@ package struct RolePlanner {
             throw TriremeError(
                 .unavailable,
                 "member \(joining) is joining, so the quorums cannot be named now, and nothing was changed: wait until it votes, promote it "
-                    + "with trireme member role, or remove it")
+                    + "with \(.memberRole), or remove it")
         }
         return next
     }
 
     private func refusal(_ refusal: ShapeChange.Refusal, of id: ReplicaID) -> TriremeError {
-        let reason =
+        let reason: Sentence =
             switch refusal {
-            case .overtaken: "the voters have changed meanwhile: look at trireme member list, and try again"
-            case .seatTaken: "member \(id) exists already: name a vacant number with --id, or leave that out"
+            case .overtaken: "the voters have changed meanwhile: look at \(.memberList), and try again"
+            case .seatTaken: "member \(id) exists already: name a vacant number with \(.id), or leave that out"
             case .noMember: "\(id) is not a member; the members are \(Configuration.words(report.ids))"
             case .isLeaving: "member \(id) is being removed: wait for that, and add it again with an empty directory"
             case .otherKind:
@@ -168,7 +168,7 @@ package struct RolePlanner {
                     + "remove it, and add it in the new role with an empty directory"
             case .lastVoter: "member \(id) is the last voter, and a cluster needs one: add another voter first"
             case .needsQuorums:
-                "the quorums \(quorums) are not majorities, so the cluster cannot choose the next ones: name them with --quorums, --grid, --groups or --rules"
+                "the quorums \(quorums) are not majorities, so the cluster cannot choose the next ones: name them with \(.quorumFlags)"
             }
         return Self.invalid(reason)
     }
@@ -230,13 +230,13 @@ package struct RolePlanner {
                 : "the members that would vote (\(MemberChangePlan.list(up))) are not a quorum of \(result)"
             throw TriremeError(
                 .unavailable,
-                "\(found), so nothing was changed: bring back those that are down, with --join at the same address if the data is lost; trireme member list shows them\(report.defects)"
+                "\(found), so nothing was changed: bring back those that are down, with \(.join) at the same address if the data is lost; \(.memberList) shows them\(report.defects)"
             )
         }
         guard result.classic > 1 || result == quorums || configuration.allowSingleCopy else {
             throw Self.invalid(
                 "with the quorums \(result), one disk may have the only copy of an acknowledged command, so nothing was changed: set "
-                    + "allowSingleCopy, or add --force")
+                    + "allowSingleCopy, or add \(.force)")
         }
         let usual = (try? Self.majorities(of: result.seats)).map {
             Survival.failures($0, heard: up, witnesses: witnesses)
@@ -247,8 +247,8 @@ package struct RolePlanner {
         }
         throw Self.invalid(
             "the cluster survives \(failures(now)) now, and would survive \(failures(then)) with the quorums \(result) of the members "
-                + "\(result.seats), so nothing was changed: add --force if that is meant\(report.defects)")
+                + "\(result.seats), so nothing was changed: add \(.force) if that is meant\(report.defects)")
     }
 
-    private static func invalid(_ message: String) -> TriremeError { TriremeError(.invalidArgument, message) }
+    private static func invalid(_ message: Sentence) -> TriremeError { TriremeError(.invalidArgument, message) }
 }

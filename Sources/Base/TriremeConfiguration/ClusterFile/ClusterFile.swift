@@ -18,10 +18,10 @@ package enum ClusterFile {
             do throws(TriremeError) {
                 return try read(bytes, folder: path.lastIndex(of: "/").map { String(path[...$0]) } ?? "")
             } catch {
-                throw TriremeError(error.code, "\(path): \(error.message)", cause: error.cause)
+                throw error.about(path)
             }
         } catch {
-            throw TriremeError(error.code, error.message.printable, cause: error.cause)
+            throw TriremeError(error.code, error.sentence.worded(.command, rewrite: \.printable), cause: error.cause)
         }
     }
 
@@ -41,7 +41,7 @@ package enum ClusterFile {
     /// As ``load(_:)``, for commands that found a cluster, and so index its members by id.
     package static func loadFounding(_ path: String) throws(TriremeError) -> Configuration {
         let configuration = try load(path)
-        do { try configuration.checkFounds() } catch { throw invalid("\(path.printable): \(error.message)") }
+        do { try configuration.checkFounds() } catch { throw error.about(path.printable) }
         return configuration
     }
 
@@ -183,6 +183,9 @@ package enum ClusterFile {
         read.sessions.maximum = file.int("sessions.maximum") ?? read.sessions.maximum
         read.sessions.replyBytes = file.int("sessions.replyBytes") ?? read.sessions.replyBytes
         read.sessions.keptMebibytes = file.int("sessions.keptMebibytes") ?? read.sessions.keptMebibytes
+        read.feeds.eventBytes = file.int("feeds.eventBytes") ?? read.feeds.eventBytes
+        read.feeds.commandBytes = file.int("feeds.commandBytes") ?? read.feeds.commandBytes
+        read.feeds.holdBytes = file.int("feeds.holdBytes") ?? read.feeds.holdBytes
         read.windowBatches = file.int("windowBatches")
         read.sealAfterMicroseconds = file.int("sealAfterMicroseconds") ?? read.sealAfterMicroseconds
         read.pollMicroseconds = file.int("pollMicroseconds")

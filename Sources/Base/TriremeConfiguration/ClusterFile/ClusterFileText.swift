@@ -153,6 +153,13 @@ package enum ClusterFileText {
         if configuration.maximumReplyBytes != usual.maximumReplyBytes {
             all.append(.init(name: "maximumReplyBytes", value: .integer(configuration.maximumReplyBytes)))
         }
+        if case let feeds = configuration.feeds, feeds != usual.feeds {
+            let kept: JSON = .members([
+                "eventBytes": .integer(feeds.eventBytes), "commandBytes": .integer(feeds.commandBytes),
+                "holdBytes": .integer(feeds.holdBytes),
+            ])
+            all.append(.init(name: "feeds", value: kept))
+        }
         guard sessions != usual.sessions else { return all }
         let limits: JSON = .members([
             "maximum": .integer(sessions.maximum), "replyBytes": .integer(sessions.replyBytes),

@@ -73,7 +73,7 @@ struct ShardSettings {
                 file, nested: (nested.quorums, nested.foundingQuorums),
                 acceptors: shard.members.filter { $0.role != .learner }.map(\.id))
         } catch {
-            throw TriremeError(error.code, "shard \(id): \(error.message)", cause: error.cause)
+            throw error.about("shard \(id)")
         }
         return shard
     }

@@ -1,4 +1,5 @@
 // What stays of a shard that was removed (PROTOCOL §22).
+import TriremeCore
 
 /// Other shards and stale routers may still name the shard, so everybody has to learn where its ranges went.
 package struct RemovedShard: Sendable, Equatable, LosslessStringConvertible {
@@ -71,12 +72,9 @@ extension ShardMap {
 }
 
 extension TriremeError {
-    /// They cross the network in the message, which releases without removals show as it is.
-    private static let removalWords: String = "was removed from the cluster, and its keys are in other shards"
-
     /// The request was not executed.
     package static func removed(shard: Int) -> TriremeError {
-        TriremeError(.wrongCluster, "shard \(shard) \(removalWords): send the request again")
+        TriremeError(.wrongCluster, Cause.shardRemoved.refusal(after: "shard \(shard) "))
     }
-    package var isShardRemoval: Bool { code == .wrongCluster && message.contains(Self.removalWords) }
+    package var isShardRemoval: Bool { code == .wrongCluster && sentence.cause == .shardRemoved }
 }

@@ -22,7 +22,7 @@ struct ShardRules {
                 try paths.claim(seat.logDevice, at: whole.member(seat.host)?.address ?? "", for: "the log of \(user)")
             }
             do { try own.validate() } catch {
-                throw TriremeError(error.code, "shard \(shard.id): \(error.message)", cause: error.cause)
+                throw error.about("shard \(shard.id)")
             }
         }
         if let (host, count) = counts.filter({ $0.value > Configuration.Shard.mostOnHost }).min(by: { $0.key < $1.key })

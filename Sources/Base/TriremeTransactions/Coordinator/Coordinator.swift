@@ -1,6 +1,7 @@
 // Runs a caller's transactions. It keeps nothing that the shards need: when it dies, they finish by themselves.
 import Synchronization
 import TriremeConfiguration
+import TriremeCore
 import TriremeRequests
 
 /// It knows commands only as bytes with keys.
@@ -138,8 +139,8 @@ package final class Coordinator: Sendable {
         } catch { throw Self.withoutEffect(error) }
     }
     private static func withoutEffect(_ error: TriremeError) -> TriremeError {
-        let reason = error.message.replacing(": the read had no effect", with: "")
-        return TriremeError(error.code, "the transaction had no effect: \(reason)", cause: error)
+        let reason: Sentence = (error.cause as? AbandonedRead)?.reason ?? error.sentence
+        return TriremeError(error.code, "the transaction had no effect: " + reason, cause: error)
     }
 
     private func shares(of commands: [Command]) throws(TriremeError) -> [(shard: Int, commands: [TransactionPart])] {

@@ -1,5 +1,6 @@
 // What moves need of the shards: their steps, and where each shard says that its ranges are.
 import TriremeConfiguration
+import TriremeCore
 import TriremeRequests
 
 extension TransactionRounds {
@@ -174,7 +175,7 @@ extension TransactionRounds {
 }
 
 extension TriremeError {
-    package static var moveIsCancelled: TriremeError { TriremeError(.notSubmitted, "the move was cancelled") }
+    package static var moveIsCancelled: TriremeError { TriremeError(.notSubmitted, Cause.moveCancelled.refusal()) }
 
     /// An error of a local replica does not say which shard it is about, and one of a remote link does not say whose user it means.
     package func naming(_ shard: Int) -> TriremeError {
@@ -184,7 +185,6 @@ extension TriremeError {
                 "shard \(shard) refuses the user that this host was started with: check its name, secret and permission",
                 cause: self)
         }
-        return message.contains("shard \(shard)")
-            ? self : TriremeError(code, "shard \(shard): \(message)", cause: cause)
+        return isShardRemoval ? self : about("shard \(shard)")
     }
 }

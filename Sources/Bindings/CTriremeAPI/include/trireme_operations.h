@@ -7,7 +7,7 @@
 extern "C" {
 #endif
 
-enum { TRIREME_ALLOW_STALE = 1 }; /* A backup's flag: take what this replica has executed, without asking the others. */
+enum { TRIREME_ALLOW_STALE = 1 }; /* A backup's flag: take this replica's state, even if it is behind or differs from the majority's. */
 
 typedef struct trireme_backup_file {
     uint32_t size;

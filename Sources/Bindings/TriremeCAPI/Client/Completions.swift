@@ -106,7 +106,7 @@ struct Completions: ~Copyable {
     @inline(never)
     private mutating func append(_ error: TriremeError, kind: Int, tag: UInt64) {
         if lastError?.message != error.message {
-            lastError = (error.message, Array(error.sentence.utf8).withUnsafeBytes { copy($0) })
+            lastError = (error.message, Array(error.messageForC.utf8).withUnsafeBytes { copy($0) })
         }
         var completion = trireme_completion(error, kind: kind, tag: tag)
         (completion.data, completion.length) = (lastError?.sentence.baseAddress, lastError?.sentence.count ?? 0)

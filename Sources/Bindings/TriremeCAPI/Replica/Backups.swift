@@ -35,7 +35,6 @@ public func writeBackup(
 ) -> Int32 {
     reporting(to: error) { () throws(TriremeError) in
         let (replica, file) = (try ReplicaHandle.at(pointer).replica, try BackupFile(file))
-        try replica.host.checkBackupSource(refusesOutvoted: true)
         try summarizing(into: summary) { () throws(TriremeError) in
             try blocking(cancellingAfter: duration(milliseconds: timeout)) { () throws(TriremeError) in
                 try await replica.backup(to: file.path, allowStale: file.allowsStale, keyFile: file.keyFile).summary
@@ -100,23 +99,19 @@ private func recover(_ options: trireme_options, _ recovery: trireme_recovery) t
     let states = try CallbackStates(
         trireme_machine(from: options.machine, "machine"), user: options.user, partitions: configuration.partitions)
     defer { states.destroy() }
-    do throws(TriremeError) {
-        let written = try ReplicaHost.recover(
-            configuration, dataDirectory: absolute(directory), machine: states.machines, to: absolute(path),
-            beforeSlot: recovery.before_slot == 0 ? nil : recovery.before_slot
-        ) { state in
-            var found = trireme_survival(
-                size: UInt32(MemoryLayout<trireme_survival>.size), member: UInt32(state.member),
-                is_damaged: state.isDamaged ? 1 : 0, has_diverged: state.hasDiverged ? 1 : 0, slot: state.slot,
-                time_us: state.timestamp, voted_slots: state.votedSlots, slots_behind_gap: state.slotsBehindGap,
-                slots_left_out: state.slotsLeftOut)
-            return accepts(options.user, &found) != 0
-        }
-        guard let written else { throw TriremeError(.stopped, "accepts_loss has returned 0, so no file was written") }
-        return BackupSummary(written)
-    } catch {
-        throw TriremeError(error.code, Wording.library(directory: directory).of(error.message))
+    let written = try ReplicaHost.recover(
+        configuration, dataDirectory: absolute(directory), machine: states.machines, to: absolute(path),
+        beforeSlot: recovery.before_slot == 0 ? nil : recovery.before_slot
+    ) { state in
+        var found = trireme_survival(
+            size: UInt32(MemoryLayout<trireme_survival>.size), member: UInt32(state.member),
+            is_damaged: state.isDamaged ? 1 : 0, has_diverged: state.hasDiverged ? 1 : 0, slot: state.slot,
+            time_us: state.timestamp, voted_slots: state.votedSlots, slots_behind_gap: state.slotsBehindGap,
+            slots_left_out: state.slotsLeftOut)
+        return accepts(options.user, &found) != 0
     }
+    guard let written else { throw TriremeError(.stopped, "accepts_loss has returned 0, so no file was written") }
+    return BackupSummary(written)
 }
 
 @_cdecl("trireme_resync")

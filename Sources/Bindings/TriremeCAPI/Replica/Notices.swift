@@ -28,7 +28,7 @@ final class Notices: @unchecked Sendable {
         isOpen.withLock { if $0 { Callback.run { options.failed?(options.user, &why) } } }
     }
 
-    private func log(_ level: Logger.Level, _ message: String) {
+    private func log(_ level: Logger.Level, _ line: String) {
         let number =
             switch level {
             case .trace, .debug: TRIREME_LOG_DEBUG
@@ -36,7 +36,6 @@ final class Notices: @unchecked Sendable {
             case .warning: TRIREME_LOG_WARNING
             case .error, .critical: TRIREME_LOG_ERROR
             }
-        let line = wordedForC(message)
         if let log = options.log {
             return isOpen.withLock { if $0 { Callback.run { log(options.user, UInt32(number), line) } } }
         }

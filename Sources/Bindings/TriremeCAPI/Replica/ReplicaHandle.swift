@@ -65,7 +65,7 @@ final class ReplicaHandle: @unchecked Sendable {
         return (configuration, directory)
     }
 
-    /// The options have the settings that a cluster file lacks.
+    /// These options take the place of the cluster file's settings.
     private static func configuration(_ options: trireme_options) throws(TriremeError) -> Configuration {
         var configuration = try clusterFile(options)
         let settings: [(value: UInt64, path: WritableKeyPath<Configuration, Int>)] = [
@@ -93,18 +93,13 @@ final class ReplicaHandle: @unchecked Sendable {
         _ configuration: Configuration, _ options: trireme_options, in directory: String, _ machines: StateMachines,
         _ notices: Notices
     ) throws(TriremeError) -> Replica {
-        let (wording, logger) = (Wording.library(directory: directory), notices.logger)
-        do throws(TriremeError) {
-            let host = try ReplicaHost.start(
-                configuration, replica: Int(options.id), dataDirectory: directory,
-                format: Int(options.flags) & TRIREME_FORMAT != 0, joins: Int(options.flags) & TRIREME_JOIN != 0,
-                machine: machines, countersPath: directory + "/counters", logger: logger, wording: wording,
-                onFailure: { notices.tell(failure: TriremeError($0.code, wording.of($0.message))) })
-            host.operatorAccess.open(to: host, directory: directory, logger: host.logger)
-            return try Replica(host, configuration, dataDirectory: directory)
-        } catch {
-            throw TriremeError(error.code, wording.of(error.message))
-        }
+        let host = try ReplicaHost.start(
+            configuration, replica: Int(options.id), dataDirectory: directory,
+            format: Int(options.flags) & TRIREME_FORMAT != 0, joins: Int(options.flags) & TRIREME_JOIN != 0,
+            machine: machines, countersPath: directory + "/counters", logger: notices.logger, wording: .c,
+            onFailure: { notices.tell(failure: $0) })
+        host.operatorAccess.open(to: host, directory: directory, logger: host.logger)
+        return try Replica(host, configuration, dataDirectory: directory)
     }
 
     var isOfHost: Bool { notices == nil }

@@ -1,6 +1,7 @@
 // What a replica tells of itself and of its members. Any thread.
 import CTriremeAPI
 import Trireme
+import TriremeCore
 
 extension MemberRole {
     /// In the order of their numbers in trireme.h.
@@ -11,7 +12,8 @@ private func flag(_ value: Bool) -> UInt32 { value ? 1 : 0 }
 
 extension Replica {
     fileprivate var statusForC: trireme_status {
-        let status = status
+        let report = host.board.report
+        let status = ReplicaStatus(report)
         var result = trireme_status()
         (result.is_ready, result.has_ended) = (flag(status.isReady), flag(hasEnded))
         result.has_diverged = flag(status.divergence != nil)
@@ -19,7 +21,8 @@ extension Replica {
         (result.cluster_version, result.version) = (UInt32(status.level), UInt32(clamping: status.stateMachineVersion))
         (result.decided_slot, result.executed_slot) = (status.decidedSlot, status.executedSlot)
         (result.time_us, result.cluster) = (agreedTime ?? 0, trireme_cluster(host.cluster))
-        withUnsafeMutableBytes(of: &result.reason) { store(wordedForC(failure ?? status.reason ?? ""), in: $0) }
+        let reason: Sentence = host.failure ?? (status.isReady ? "" : report.reason)
+        withUnsafeMutableBytes(of: &result.reason) { store(reason.worded(.c).text, in: $0) }
         return result
     }
 }

@@ -76,12 +76,13 @@ final class HostHandle: @unchecked Sendable {
         let (configuration, directory) = try ReplicaHandle.checked(options)
         let (notices, started) = (Notices(options), Started())
         let machines = try Machines(options, configuration)
-        let start = HostStart(
+        var start = HostStart(
             configuration, Int(options.id), directory, Int(options.flags) & TRIREME_FORMAT != 0,
             Int(options.flags) & TRIREME_JOIN != 0, nil, notices.logger
         ) { _, error in notices.tell(failure: error) }
+        start.wording = .c
         do {
-            host = try blocking { () throws(TriremeError) in
+            host = try blocking { [start] () throws(TriremeError) in
                 try await ShardHost(start) { (shard) throws(TriremeError) in
                     let replica = try await shard.replica(
                         shard.isWitness ? StateMachines(NoStateMachine()) : machines.take(shard.id))

@@ -2,6 +2,7 @@
 import CTrireme
 import Glibc
 import TriremeByzantineCore
+import TriremeCore
 import TriremeRuntime
 import TriremeStorage
 import TriremeTransport
@@ -116,10 +117,10 @@ final class MemberReactor {
         do { return try body() } catch {
             let refusal = TriremeError(RuntimeError(error))
             // With format alone, founders that were all interrupted would begin with an empty state.
-            let advice =
-                error.code == .unformatted && refusal.message.contains("--format")
+            let advice: Sentence =
+                error.code == .unformatted && error.sentence.offers(.format)
                 ? ". If this member has never run and its cluster begins with a backup, pass that backup too" : ""
-            throw TriremeError(refusal.code, Wording.library().of(refusal.message) + advice, cause: error)
+            throw TriremeError(refusal.code, error.sentence.worded(.swift) + advice, cause: error)
         }
     }
 

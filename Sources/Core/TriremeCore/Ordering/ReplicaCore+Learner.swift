@@ -190,7 +190,7 @@ extension ReplicaCore {
         }
     }
 
-    func conflict(_ slot: UInt64, lane: Int) -> String {
+    func conflict(_ slot: UInt64, lane: Int) -> Sentence {
         "slot \(slot) covers a batch of replica \(lane) whose content differs from the copy in this replica's log: two processes "
             + "ran as replica \(lane); stop both, and go on without that member"
     }

@@ -26,7 +26,7 @@ public struct Recalling {
 
 /// Why a replica stops to act as an acceptor, for its operator.
 public struct Exposure: Equatable, Sendable {
-    public var sentence: String
+    public var sentence: Sentence
     /// Set where this start's generation is not above all earlier ones: nothing of it may be said.
     public var usedGeneration: Generation?
 }
@@ -264,7 +264,7 @@ extension ReplicaCore {
     }
 
     /// Something that was reported is lost: from now on it only observes.
-    private mutating func expose(used: Generation? = nil, _ sentence: String) {
+    private mutating func expose(used: Generation? = nil, _ sentence: Sentence) {
         // Who observes already learns nothing by it, unless its number was used.
         guard used == nil ? !recalling.mayHaveLostVows : usedGeneration == nil else { return }
         recalling.exposure = Exposure(sentence: sentence, usedGeneration: used)

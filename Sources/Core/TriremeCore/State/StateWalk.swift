@@ -97,6 +97,13 @@ public struct StateWalk: ~Copyable {
         for i in 0..<length { visit(&bytes[i]) }
         value = String(decoding: bytes, as: UTF8.self)
     }
+    /// A sentence that was read back has its text and its cause, and only the command's wording.
+    mutating func visit(_ sentence: inout Sentence) {
+        var (text, cause) = (sentence.text, sentence.cause?.rawValue ?? .max)
+        visit(&text)
+        visit(&cause)
+        if text != sentence.text { sentence = Sentence(text, cause: Cause(rawValue: cause)) }
+    }
 
     /// A place in the log: what is durable is all the same.
     mutating func visit(index: inout LogIndex) {

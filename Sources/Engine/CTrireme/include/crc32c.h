@@ -13,9 +13,6 @@ TRM_ASSUME_NONNULL_BEGIN
 /// crc(crc(0, a), b) is that of a and b together. Uses the best instructions the processor has.
 uint32_t trm_crc32c(uint32_t seed_crc, const void *data, size_t bytes);
 
-/// The checksum of two pieces together from that of each: `second_bytes` is the length of the second.
-uint32_t trm_crc32c_combine(uint32_t first_crc, uint32_t second_crc, uint64_t second_bytes);
-
 /// Which way is in use: "avx512", "avx2", "avx", "sse4.2", "armv8" or "table".
 const char *trm_crc32c_implementation(void);
 

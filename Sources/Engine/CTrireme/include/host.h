@@ -44,9 +44,6 @@ int trm_cpu_list(int *cpus, int capacity);
 /// Keeps the calling thread on these CPUs; with none it is not pinned. Returns 0 or -errno.
 int trm_thread_confine(const int *cpus, int count);
 
-/// The processor this thread runs on at the moment.
-int trm_current_cpu(void);
-
 typedef struct trm_thread {
     uint64_t handle;
 } trm_thread;

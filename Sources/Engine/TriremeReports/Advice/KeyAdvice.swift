@@ -1,4 +1,5 @@
 // What an operator reads of the members' keys, in the log and in `trireme status`.
+import TriremeCore
 import TriremeRuntime
 import TriremeTransport
 
@@ -38,9 +39,9 @@ public enum KeyAdvice {
     }
 
     /// What is wrong, and what to do.
-    static func sentence(_ trouble: KeyTrouble, of member: Int, _ report: ReplicaReport) -> String {
-        let remedy =
-            "Unless you have shut that machine out, compare trireme keygen --list at both hosts, copy the right key file, and send that replica SIGHUP"
+    static func sentence(_ trouble: KeyTrouble, of member: Int, _ report: ReplicaReport) -> Sentence {
+        let remedy: Sentence =
+            "Unless you have shut that machine out, compare trireme keygen --list at both hosts, copy the right key file, and \(.reloadKeysThere)"
         switch trouble.kind {
         case .refusedFile:
             return
@@ -58,7 +59,7 @@ public enum KeyAdvice {
         case .translated:
             return
                 "NAT: replica \(member) encrypts its datagrams for another address than they come from, so they are dropped. "
-                + "In its cluster file, set its address to the one that the others use, and bindAddress to that of its interface"
+                + "In its \(.clusterFile), set its address to the one that the others use, and bindAddress to that of its interface"
         case .plaintext:
             return
                 "no key: replica \(member) sends plaintext, which this replica refuses. Give it the cluster's key file. "

@@ -10,14 +10,14 @@ enum MembersAdvice {
             let seat = members.seats[member.id.index]
             guard members.shape?.members.contains(member.id) ?? true else { return nil }
             guard let agreed = seat.addressText, seat.address != member.address else { return nil }
-            let found = "members[\(member.id)].address is \(member.address) in the cluster file"
+            let found: Sentence = "members[\(member.id)].address is \(member.address) in the \(.clusterFile)"
             guard member.id == network.origin.me else {
                 return .info(
                     "\(found); the members have agreed on \(agreed), which is used. Correct the file when you like")
             }
             return .warning(
-                "\(found), and the members have agreed on \(agreed). If they do not find this replica by its name, ask another member: trireme "
-                    + "member move \(member.id) --address \(member.address). Without a quorum, correct their files and restart them"
+                "\(found), and the members have agreed on \(agreed). If they do not find this replica by its name, ask another member: "
+                    + "\(.memberMove) \(member.id) \(.toAddress) \(member.address). Without a quorum, correct their \(.clusterFile)s and restart them"
             )
         }
     }

@@ -42,15 +42,15 @@ public enum Alarm: Hashable, Sendable {
     }
 
     /// What is wrong, and what to do.
-    public func sentence(_ report: ReplicaReport) -> String {
+    public func sentence(_ report: ReplicaReport) -> Sentence {
         switch self {
         case .otherClusterID(let member):
             return
                 "member: replica \(member) runs with another clusterID, so its datagrams are dropped. All members need the same file: copy that of the members whose data you want to keep to "
-                + "every host. Move the other members' directories aside, and start those once with --join"
+                + "every host. Move the other members' directories aside, and start those once with \(.join)"
         case .fault(let member) where report.members[member].fault == .fullLog:
             return
-                "log: \(Self.name(member, report)) takes no commands, since its log is full; check whether its disk is full or stalls, and whether its snapshots fail; otherwise raise log.segments"
+                "log: \(Self.name(member, report)) takes no commands, since its log is full; check whether its disk is full or stalls, and whether its snapshots fail; otherwise raise \(.segments)"
         case .fault(let member) where report.members[member].fault == .narrowPath:
             return
                 "network: the path between \(Self.name(member, report)) and this replica carries short datagrams, but none of 1,280 bytes, so batches may not arrive; check the MTU and the firewall of both"
@@ -63,7 +63,7 @@ public enum Alarm: Hashable, Sendable {
                 "overload: clients ask for more than the cluster answers in time, so this replica refuses some requests; lower the load, or fix the bottleneck"
         case .slow(.smallLog):
             return
-                "log: writes are slowed, so that the log lasts until a snapshot is written; raise log.segments to avoid that"
+                "log: writes are slowed, so that the log lasts until a snapshot is written; raise \(.segments) to avoid that"
         case .slow(.noOffload):
             return
                 "network: this replica sends packet by packet, which costs CPU time, since the kernel has refused to cut its frames; check the interface's offloads with ethtool -k"
@@ -75,7 +75,7 @@ public enum Alarm: Hashable, Sendable {
                 "network: members in another subnet get copies by unicast, since multicast does not cross the router; raise group.ttl at all members and turn multicast routing on, or set dissemination to unicast"
         case .awaited(let member):
             return
-                "catch-up: writes are slowed, so that the logs last until \(Self.name(member, report)) has caught up; raise log.segments to avoid that next time"
+                "catch-up: writes are slowed, so that the logs last until \(Self.name(member, report)) has caught up; raise \(.segments) to avoid that next time"
         case .faultyLink(let member):
             return
                 "network: the link to replica \(member) loses packets at any pace down to 500 a second, so it is faulty or very slow; check its rate, its cable, its switch port and any policer"
@@ -108,7 +108,7 @@ public enum Alarm: Hashable, Sendable {
             guard !report.members[member].hasOtherEvents else {
                 return
                     "state: the events of replica \(member) and this replica differ (\(slots)), so a consumer that changes replicas may miss some, "
-                    + "or get some twice. Look for events that are not deterministic, such as those in the order of a Dictionary. Then run trireme member resync --from "
+                    + "or get some twice. Look for events that are not deterministic, such as those in the order of a Dictionary. Then \(.run) \(.resyncFrom) "
                     + "at each member whose events are wrong, before you restart it: a restart only ends this alarm"
             }
             guard member == report.me else {
@@ -116,7 +116,7 @@ public enum Alarm: Hashable, Sendable {
                     + (report.members[report.me].state.differs
                         ? ""
                         : report.ids.count == 2
-                            ? "; decide whose is right, and run trireme member resync --from at the other one"
+                            ? "; decide whose is right, and \(.run) \(.resyncFrom) at the other one"
                             : "; trireme status there says whether it is outvoted")
             }
             let cause =
@@ -125,7 +125,7 @@ public enum Alarm: Hashable, Sendable {
                 : "If you have just restored a backup at this member and not at the others, restore all of them. That discards what was written since, so back up the others first. Otherwise: "
             return
                 "state: this replica's state differs from the majority's (\(slots)). \(cause)Look for a state machine that is not deterministic, or bad "
-                + "memory; then trireme member resync, or Replica.resync(), fetches the majority's state"
+                + "memory; then \(.resync) fetches the majority's state"
         }
     }
 

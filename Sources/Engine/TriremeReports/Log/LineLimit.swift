@@ -35,8 +35,10 @@ struct LineLimit<Subject: Equatable> {
         guard used < Self.burst else { return nil }
         used += 1
         var line = waiting.removeFirst().line
-        if now > since { line.text += " (\(durationText(nanoseconds: now - since)) ago)" }
-        if leftOut > 0 { line.text += " (\(exchange(&leftOut, with: 0)) lines like this one were left out before it)" }
+        if now > since { line.sentence.append(" (\(durationText(nanoseconds: now - since)) ago)") }
+        if leftOut > 0 {
+            line.sentence.append(" (\(exchange(&leftOut, with: 0)) lines like this one were left out before it)")
+        }
         return line
     }
 }

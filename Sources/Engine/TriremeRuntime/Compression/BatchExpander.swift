@@ -9,7 +9,7 @@ package struct BatchExpander: ~Copyable {
         /// The origin's bytes do not expand, here or at any other replica.
         case malformed
         /// This replica cannot tell, and must not go on.
-        case failed(String)
+        case failed(Sentence)
     }
 
     /// One place for each batch that other threads may be executing. One more follows them, for a second try.
@@ -48,7 +48,7 @@ package struct BatchExpander: ~Copyable {
     package mutating func keep() { next = (next + 1) % Self.places }
 
     /// The line for the log about a malformed batch.
-    static func notice(_ batch: BatchDescriptor, slot: UInt64) -> String {
+    static func notice(_ batch: BatchDescriptor, slot: UInt64) -> Sentence {
         "compression: the batch of \(name(batch)) in slot \(slot) does not expand, so no replica executes its commands; "
             + "test the memory of replica \(batch.lane), which compressed it"
     }

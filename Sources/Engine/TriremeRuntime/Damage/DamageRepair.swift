@@ -6,9 +6,9 @@ import TriremeTransport
 package struct DamageRepair {
     /// Asks without an answer after which an operator is told.
     private static var attemptsUntilNotice: UInt32 { 24 }
-    static var adviceAlone: String {
+    static var adviceAlone: Sentence {
         "nobody else has them. What came before is executed and safe; nothing that follows is executed, and clients are refused. Copy the "
-            + "data directory first; then 'trireme serve --skip-lost' goes on without what is lost"
+            + "data directory first; then \(.serveSkippingLost) goes on without what is lost"
     }
 
     private let settings: EngineSettings
@@ -34,11 +34,11 @@ package struct DamageRepair {
     func hasLost(after cut: Cut) -> Bool { lost.contains { $0.position > cut[$0.lane.index] } }
 
     /// What follows for whoever operates a replica that has lost batches. One alone waits for ever, and answers nobody.
-    private func advice(_ core: borrowing ReplicaCore) -> String {
+    private func advice(_ core: borrowing ReplicaCore) -> Sentence {
         !core.membership.isAlone
             ? "the others are asked for them. A disk that loses data should be replaced. \(Advice.beforeEmptying)"
             : settings.core.skipsLost
-                ? "nobody else has them; they are passed over, as --skip-lost says" : Self.adviceAlone
+                ? "nobody else has them; they are passed over, as \(.skipLost) says" : Self.adviceAlone
     }
 
     // MARK: Finding

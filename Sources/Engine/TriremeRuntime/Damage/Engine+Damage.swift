@@ -50,7 +50,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             note(
                 (log.recovery.loss
                     ?? "log: an earlier start cut it off where it was damaged; commands that followed may be lost")
-                    + "; " + (settings.core.skipsLost ? "it goes on, as --skip-lost says" : DamageRepair.adviceAlone))
+                    + "; " + (settings.core.skipsLost ? "it goes on, as \(.skipLost) says" : DamageRepair.adviceAlone))
         } else if let loss = log.recovery.loss {
             note(loss)
         } else if core.recalling.mayHaveLostVows, core.configuration.listed.epoch == 0 || log.generation.counter > 1 {

@@ -68,9 +68,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         return damage.isHopeless && !core.isStranded && cursorIsAtLoss
     }
 
-    private static var adviceInMemory: String {
+    private static var adviceInMemory: Sentence {
         ". In memory, only a replica that has not restarted has the state. If all have restarted, it is lost: stop them all, empty their "
-            + "directories, and start the founders with --format"
+            + "directories, and start the founders with \(.format)"
     }
 
     // MARK: one replica alone
@@ -111,7 +111,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     private mutating func skipLost() {
         while cursorIsAtLoss {
             if loss.tells(execution.cursor.generation, execution.cursor.next) {
-                note("log: \(lossAtCursor); it is passed over, as --skip-lost says")
+                note("log: \(lossAtCursor); it is passed over, as \(.skipLost) says")
             }
             let cell = batches.store.cell(execution.cursor.lane, execution.cursor.generation, execution.cursor.next)
             application.skipLost(in: execution.cursor.slot, lane: execution.cursor.lane)

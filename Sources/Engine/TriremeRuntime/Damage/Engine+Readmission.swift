@@ -74,8 +74,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             note(
                 (isEarly
                     ? "this replica's disk has forgotten something for the second time within a day. Check the disk (smartctl, dmesg)"
-                    : "readmit is manual in the cluster file, so this replica's votes do not count yet")
-                    + "; trireme member readmit lets it take part again")
+                    : "\(.readmitIsManual) in the \(.clusterFile), so this replica's votes do not count yet")
+                    + "; \(.readmit) lets it take part again")
         }
         return false
     }

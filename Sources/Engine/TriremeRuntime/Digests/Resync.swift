@@ -34,7 +34,7 @@ public struct Resync {
     /// - Parameter fetched: bytes of a snapshot that are here; `nil` while a whole one is being installed.
     mutating func turn(
         now: UInt64, fetched: UInt64?, comparison: borrowing StateComparison, core: inout ReplicaCore
-    ) -> String? {
+    ) -> Sentence? {
         guard let donors, let fetched else { return nil }
         guard core.snapshot.isRejected else {
             self.donors = nil
@@ -50,7 +50,7 @@ public struct Resync {
         self.donors = nil
         counts.givenUp += 1
         core.note(.rejectsState(false))
-        return "state: " + Self.failure
+        return "state: \(Self.failure)"
     }
 
     public static let failure =

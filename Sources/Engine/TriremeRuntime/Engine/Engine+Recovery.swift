@@ -157,7 +157,7 @@ extension Application {
     func restore(
         _ snapshot: SnapshotDescription, digest: UInt64?, _ check: RestoreCheck,
         read: ((UnsafeRawBufferPointer, Bool) throws(StorageError) -> Void) throws(StorageError) -> Void
-    ) throws(StorageError) -> String? {
+    ) throws(StorageError) -> Sentence? {
         func taken(_ body: () throws -> Void) throws(StorageError) {
             do {
                 try body()

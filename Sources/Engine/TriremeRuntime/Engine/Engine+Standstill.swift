@@ -123,7 +123,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
 extension Standstill {
     /// For the log, an error's message and `trireme status`.
-    public var sentence: String {
+    public var sentence: Sentence {
         switch self {
         case .noQuorum: "this replica hears too few of the other members to form a quorum"
         case .diskFull: "this replica's disk is full: free some room there"
@@ -133,7 +133,7 @@ extension Standstill {
         case .snapshotFails:
             "this replica's log is full, since its state machine's snapshot throws: fix that, and restart it"
         case .witness: "this replica is a witness, which has no state: send commands and reads to a voter or a learner"
-        case .diverged: "this replica's state differs from the majority's: trireme member resync replaces it"
+        case .diverged: "this replica's state differs from the majority's: \(.resync) replaces it"
         }
     }
 }

@@ -158,9 +158,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         get { tally.failure }
         set { tally.failure = newValue }
     }
-    mutating func note(_ sentence: String) { tally.note(sentence) }
+    mutating func note(_ sentence: Sentence) { tally.note(sentence) }
     public var hasNotice: Bool { !tally.notices.isEmpty }
-    public mutating func takeNotice() -> String? { tally.notices.take() }
+    public mutating func takeNotice() -> Sentence? { tally.notices.take() }
     /// Why clients are refused at present, if they are.
     public var standstill: Standstill? { progress.standstill }
     /// Own batches sealed and not executed yet.
@@ -288,7 +288,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         case .wholeDurable: if loss.readmission.isWritten { becameWhole() }
         case .snapshotRefused(let refusal): snapshotRefused(refusal)
         case .released: break
-        case .failed(let error): failure = EngineFailure(error.message)
+        case .failed(let error): failure = EngineFailure(error.sentence)
         }
         rounds.isWanted = true
     }

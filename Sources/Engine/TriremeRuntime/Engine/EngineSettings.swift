@@ -198,7 +198,10 @@ public struct EngineCounters: Sendable {
 }
 
 /// Why an engine stopped for good.
-public struct EngineFailure: Error, Sendable, CustomStringConvertible {
-    public let description: String
-    public init(_ description: String) { self.description = description }
+public struct EngineFailure: Explained, Sendable, CustomStringConvertible {
+    public let sentence: Sentence
+    public var description: String { sentence.text }
+    @_disfavoredOverload
+    public init(_ description: some StringProtocol) { sentence = Sentence(String(description)) }
+    public init(_ sentence: Sentence) { self.sentence = sentence }
 }

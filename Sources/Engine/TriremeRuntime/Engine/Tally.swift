@@ -1,4 +1,5 @@
 // What the engine and its parts have to tell: counts, sentences for the log, and the failure that ends them.
+import TriremeCore
 
 package struct Tally {
     package var counters = EngineCounters()
@@ -6,16 +7,16 @@ package struct Tally {
     package var failure: EngineFailure?
 
     package init() {}
-    mutating func note(_ sentence: String) { notices.add(sentence) }
+    mutating func note(_ sentence: Sentence) { notices.add(sentence) }
 }
 
 /// What an operator should know. The reactor says each sentence once.
 public struct Notices {
-    private var sentences: [String] = []
+    private var sentences: [Sentence] = []
     public init() {}
 
     public var isEmpty: Bool { sentences.isEmpty }
     /// The first of many of a kind tells enough.
-    mutating func add(_ sentence: String) { if sentences.count < 8 { sentences.append(sentence) } }
-    public mutating func take() -> String? { sentences.isEmpty ? nil : sentences.removeFirst() }
+    mutating func add(_ sentence: Sentence) { if sentences.count < 8 { sentences.append(sentence) } }
+    public mutating func take() -> Sentence? { sentences.isEmpty ? nil : sentences.removeFirst() }
 }

@@ -132,7 +132,7 @@ public final class Reactor: @unchecked Sendable {
     public var isCurrent: Bool { !hasEnded && thread.map(trm_thread_is_current) == true }
     public var hasEnded: Bool { trm_load_acquire_u64(state) == State.ended.rawValue }
     /// Why the replica ended by itself; nil while it runs and after ``stop()``.
-    public var failure: String? { hasEnded ? error?.description : nil }
+    public var failure: Sentence? { hasEnded ? error?.sentence : nil }
 
     /// Any thread. The shard takes it within a hundredth of a second.
     public func send(_ request: ShardRequest) {

@@ -100,8 +100,8 @@ public struct ReplicaReport: Sendable, Equatable {
         public var isClockWrong: Bool { (clockOffsetNanoseconds ?? 0).magnitude / 1_000 > AgreedClock.tolerance }
         public var isAcceptor: Bool { role == .voter || role == .witness }
         /// Why the cluster cannot rely on it, although it runs and may vote. The words follow "member 2".
-        package var defect: String? {
-            if isOutvoted { return "has a state that differs from the majority's: run trireme member resync there" }
+        package var defect: Sentence? {
+            if isOutvoted { return "has a state that differs from the majority's: \(.run) \(.resync) there" }
             if fault == .fullLog { return "has a full log: check its disk and its snapshots" }
             if fault == .narrowPath {
                 return "exchanges only short datagrams with this replica: check the MTU and the firewall of both"
@@ -226,9 +226,10 @@ public struct ReplicaReport: Sendable, Equatable {
 
     package var healthyVoters: MemberSet { MemberSet(voters.members.filter { members[$0].isHealthy }) }
     /// A further sentence for each member that votes and is not healthy.
-    package var defects: String {
-        voters.members.compactMap { id in members[id].defect.map { ". Member \(id) does not count, since it \($0)" } }
-            .joined()
+    package var defects: Sentence {
+        voters.members.reduce(into: Sentence("")) { all, id in
+            if let defect = members[id].defect { all.append(". Member \(id) does not count, since it \(defect)") }
+        }
     }
     /// Why this replica's state may not be the right one.
     package var dispute: String? {
@@ -254,8 +255,8 @@ public struct ReplicaReport: Sendable, Equatable {
     }
 
     /// Why this replica is not ready, after "not ready: ". Without a sequencer it names what is in the election's way.
-    public var reason: String {
-        if readiness == .stuck, let stuck { return stuck.sentence }
+    public var reason: Sentence {
+        if readiness == .stuck, let stuck { return Sentence(stuck.sentence) }
         guard sequencer == nil, readiness == .noSequencer || readiness == .undecided else { return readiness.sentence }
         let state =
             obstacle == .othersFollow ? "this replica hears no sequencer" : "no member is the sequencer at present"
@@ -329,7 +330,7 @@ public enum Readiness: UInt64, Sendable, CaseIterable {
     }
 
     /// Why it is not ready, after "not ready: ".
-    public var sentence: String {
+    public var sentence: Sentence {
         switch self {
         case .ready: "ready"
         case .noQuorum: Standstill.noQuorum.sentence

@@ -39,8 +39,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func fail(foreignSlot slot: UInt64) {
         failure = EngineFailure(
             "this replica has executed commands that are not in another member's snapshot of slot \(slot): one of the two began with a "
-                + "backup, and the other with --format. Keep a copy of this directory, and run trireme backup --allow-stale at another member. "
-                + "Then stop all members, empty their directories, and run trireme restore for each with the same backup, which discards what that backup lacks"
+                + "backup, and the other with \(.format). Keep a copy of this directory, and \(.run) \(.staleBackup) at another member. "
+                + "Then stop all members, empty their directories, and \(.run) \(.restore) for each with the same backup, which discards what that backup lacks"
         )
     }
 

@@ -1,4 +1,5 @@
 // A state machine whose snapshot throws: the replica warns, goes on, and tries again. The reactor's thread.
+import TriremeCore
 
 public struct SnapshotFailures {
     /// What those who wait for a snapshot need to know.
@@ -34,7 +35,7 @@ public struct SnapshotFailures {
     }
 
     /// Returns a warning, if one is due.
-    mutating func fail(_ error: any Error, slot: UInt64, now: UInt64) -> String? {
+    mutating func fail(_ error: any Error, slot: UInt64, now: UInt64) -> Sentence? {
         pause = min(max(2 * pause, Self.pauseNanoseconds.lowerBound), Self.pauseNanoseconds.upperBound)
         retryAt = now + pause
         report.count += 1
@@ -46,7 +47,7 @@ public struct SnapshotFailures {
     }
 
     /// Returns a line for the log where the snapshot before had failed.
-    mutating func succeed(slot: UInt64) -> String? {
+    mutating func succeed(slot: UInt64) -> Sentence? {
         guard isFailing else { return nil }
         (pause, retryAt, toldAt) = (0, 0, nil)
         return "snapshot: the state machine has written that of slot \(slot), after the one before had failed"

@@ -288,7 +288,7 @@ struct SnapshotFetcher: ~Copyable {
                     + "the load is more than this replica's link or disk carries, or the logs are too small: lower the load, or raise "
                     + (core.versions.level < Versions.streamLevel && settings.catchUpPercent < 100
                         ? "catchUpPercent (now \(settings.catchUpPercent)) or " : "")
-                    + "log.segments at the other members")
+                    + "\(.segments) at the other members")
         }
         end(&log)
         beginAsking(now, &core)
@@ -461,7 +461,7 @@ struct SnapshotFetcher: ~Copyable {
     /// Each turn in which ``phase`` is `restoring`. Returns a warning for the log, if there is one.
     mutating func restore<Device: StorageDevice & ~Copyable>(
         into application: any Application, log: inout Log<Device>
-    ) throws(EngineFailure) -> String? {
+    ) throws(EngineFailure) -> Sentence? {
         switch try restorer.turn(file, into: application, log: &log) {
         case .fed(let bytes):
             doneBytes += UInt64(bytes)

@@ -6,7 +6,7 @@ import TriremeStorage
 struct SnapshotRestorer: ~Copyable {
     enum Step {
         case fed(bytes: Int)
-        case finished(warning: String?)
+        case finished(warning: Sentence?)
     }
 
     /// The state machine takes no more in one turn, so that this replica's heartbeats go on.

@@ -1,4 +1,5 @@
 // Whether the disk has room for the next snapshot, and what gives way where it has not. The reactor's thread.
+import TriremeCore
 import TriremeStorage
 
 struct SnapshotSpace {
@@ -40,7 +41,7 @@ struct SnapshotSpace {
         // The caller has added an eighth.
         refused = (bytes - min(bytes, entries + entries / 8), now + SnapshotTaker.retryNanoseconds)
         application.feedKeeper?.giveWay(bytes: max(bytes / 8, 4 << 20))
-        if !isDiskFull { tally.note(refusal.message) }
+        if !isDiskFull { tally.note(refusal.sentence) }
         isDiskFull = true
     }
 

@@ -31,7 +31,7 @@ extension DataDirectory {
             throw StorageError(
                 .full,
                 "data directory \(path): \(needed >> 20) MiB needed for the log, \(free >> 20) MiB free; free some, or lower "
-                    + "log.segments or log.segmentMebibytes")
+                    + "\(.segments) or \(.segmentMebibytes)")
         }
         FileSystem.prepareLogDirectory(path)
         do throws(StorageError) {

@@ -45,7 +45,7 @@ struct DirectoryPreparation {
             guard losses.isEmpty else {
                 throw StorageError(
                     .settings,
-                    "data directory \(path): log.segments cannot change from \(superblock.geometry.segments) to \(wanted.segments) while "
+                    "data directory \(path): \(.segments) cannot change from \(superblock.geometry.segments) to \(wanted.segments) while "
                         + "\(losses[0].name) \(losses[0].what); set it back for one start")
             }
             try change(&superblock, &order, &device)
@@ -71,8 +71,8 @@ struct DirectoryPreparation {
             }
             throw StorageError(
                 .settings,
-                "data directory \(path): log.segmentMebibytes says \(text(wanted.segmentBytes)), but its log was made of segments of "
-                    + "\(text(found.geometry.segmentBytes)), and their size is for good; set it back (log.segments may change). Nothing was "
+                "data directory \(path): \(.segmentMebibytes) says \(text(wanted.segmentBytes)), but its log was made of segments of "
+                    + "\(text(found.geometry.segmentBytes)), and their size is for good; set it back (\(.segments) may change). Nothing was "
                     + "changed")
         }
     }

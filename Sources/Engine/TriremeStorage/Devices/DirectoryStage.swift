@@ -133,18 +133,18 @@ extension DirectoryStage {
         case .new:
             return StorageError(
                 .unformatted,
-                "data directory \(path): not formatted. If this member has never run, start it once with --format. If it has run, check the path and the mount: "
+                "data directory \(path): not formatted. If this member has never run, start it once with \(.format). If it has run, check the path and the mount: "
                     + Advice.lostDirectory)
         case .unfinished, .prepared:
             return StorageError(
                 .unformatted,
-                "data directory \(path): its first start was interrupted before it had promised anything; start it again with --format, or with --join "
+                "data directory \(path): its first start was interrupted before it had promised anything; start it again with \(.format), or with \(.join) "
                     + "if this member had run before and lost its data"
             )
         case .restoring:
             return StorageError(
                 .unformatted,
-                "data directory \(path): its restore was interrupted; repeat trireme restore with the same backup, and on a host with shards add --shard for this one"
+                "data directory \(path): its restore was interrupted; repeat \(.restore) with the same backup\(.onlyCommand(", and on a host with shards add --shard for this one"))"
             )
         case .memory:
             return StorageError(
@@ -171,7 +171,7 @@ extension DirectoryStage {
         case .founded, .memory:
             return StorageError(
                 .alreadyFormatted,
-                "data directory \(path): it is formatted already; start without --format and --join, or give a new identity an absent or empty "
+                "data directory \(path): it is formatted already; start without \(.format) and \(.join), or give a new identity an absent or empty "
                     + "directory")
         case .withoutSuperblock, .restoring: return refusalOfStart(path)
         case .foreign(let name):

@@ -52,7 +52,8 @@ public struct MemoryDirectory: ~Copyable {
         case .new, .unfinished, .prepared, .restoring, .withoutSuperblock, .foreign:
             return StorageError(
                 .unformatted,
-                "data directory \(path): not that of a replica in memory; for a new identity start once with --format")
+                "data directory \(path): not that of a replica in memory; for a new identity start once with \(.format)"
+            )
         }
     }
 

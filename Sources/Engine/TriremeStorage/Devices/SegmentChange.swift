@@ -106,7 +106,7 @@ extension DirectoryPreparation {
         else { return }
         throw StorageError(
             .settings,
-            "data directory \(path): log.segments cannot change from \(old.segments) to \(wanted.segments) where `log` is a link or a mount; "
+            "data directory \(path): \(.segments) cannot change from \(old.segments) to \(wanted.segments) where `log` is a link or a mount; "
                 + "set it back, or move its files into the data directory for one start. Nothing was changed")
     }
     private func refuseWithoutRoom(_ old: LogGeometry) throws(StorageError) {
@@ -115,8 +115,8 @@ extension DirectoryPreparation {
         guard trm_free_bytes(path, &free) == 0, free < needed else { return }
         throw StorageError(
             .full,
-            "data directory \(path): log.segments was raised from \(old.segments) to \(wanted.segments), which needs \(needed >> 20) MiB more; "
-                + "\(free >> 20) MiB are free: free some, or set log.segments back. Nothing was changed")
+            "data directory \(path): \(.segments) was raised from \(old.segments) to \(wanted.segments), which needs \(needed >> 20) MiB more; "
+                + "\(free >> 20) MiB are free: free some, or set \(.segments) back. Nothing was changed")
     }
     func refuseTooFew(_ superblock: Superblock) throws(StorageError) {
         let geometry = superblock.geometry
@@ -127,7 +127,7 @@ extension DirectoryPreparation {
         guard wanted.segments < least else { return }
         throw StorageError(
             .settings,
-            "data directory \(path): log.segments was lowered from \(geometry.segments) to \(wanted.segments), but its log fills \(used) of them "
+            "data directory \(path): \(.segments) was lowered from \(geometry.segments) to \(wanted.segments), but its log fills \(used) of them "
                 + "and needs \(Self.spareSegments) to go on: \(min(least, geometry.segments)) is the least that works now. Nothing was changed"
         )
     }

@@ -61,6 +61,8 @@ public struct LogInspection<Device: StorageDevice & ~Copyable>: ~Copyable {
     public let copies: [SuperblockCopy]
     /// The newest readable copy.
     public let superblock: Superblock
+    /// Whether a replica may write the log meanwhile.
+    package var isInUse: Bool = false
 
     private init(_ device: consuming Device, _ copies: [SuperblockCopy], _ superblock: Superblock) {
         self.device = device
@@ -104,7 +106,7 @@ public struct LogInspection<Device: StorageDevice & ~Copyable>: ~Copyable {
     }
 
     /// Follows the log from its start, or from the first record at or after `from`, as far as `visit` returns true. Over what
-    /// is damaged it goes on at the next record; recovery does not.
+    /// is damaged it goes on at the next record; recovery does not. Beside a running replica it stops at the first end that it finds.
     ///
     /// Cost: reads what it passes once, and where the end is not vouched for also what lies behind it.
     public mutating func walk(
@@ -122,6 +124,8 @@ public struct LogInspection<Device: StorageDevice & ~Copyable>: ~Copyable {
             let place = walk.end.offset
             if case .full = step { return (place, .full, walk.vouched) }
             if case .record(let header, let base, true) = step {
+                // The log ended here a moment ago. To follow the writer would search the unused log again for each new record.
+                if isInUse, last?.place == place { return (place, .clean, min(walk.vouched, place)) }
                 guard try visit(.record(record(header, base, true))) else { return nil }
                 walk.advance(past: header)
                 continue
@@ -180,6 +184,7 @@ extension LogInspection where Device == ReadOnlyDirectory {
         throws(StorageError) -> LogInspection
     {
         var inspection = try open(ReadOnlyDirectory(at: path))
+        inspection.isInUse = inspection.device.isInUse
         let superblock = inspection.superblock
         try inspection.device.openSegments(superblock, logDevice: logDevice(superblock))
         return inspection

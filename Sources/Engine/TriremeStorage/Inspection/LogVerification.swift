@@ -20,7 +20,7 @@ public struct StartOutcome: Sendable, Equatable {
     /// Batches whose payload is damaged and of which no other copy is read: they are fetched from the other members.
     public var damagedBatches = 0
     /// Why this start would make it forgetful, in one sentence: it then observes until the others readmit it (PROTOCOL §9 ◆).
-    public var loss: String?
+    public var loss: Sentence?
     /// It is that already.
     public var isForgetful = false
     /// Why the named snapshot cannot be read, in one sentence: one is fetched from another member; a replica that is alone refuses.

@@ -228,7 +228,7 @@ struct LogStream: ~Copyable {
                     .full,
                     "log: full; \(geometry.segments) segments of \(geometry.segmentBytes) bytes hold offsets "
                         + "\(limit - min(limit, geometry.totalBytes)) to \(limit) and \(queued - head) records wait "
-                        + "(configuration: log.segments, log.segmentMebibytes)"))
+                        + "(configuration: \(.segments), \(.segmentMebibytes))"))
             return nil
         }
         if offset != tail {

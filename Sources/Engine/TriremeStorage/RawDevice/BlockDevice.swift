@@ -67,7 +67,7 @@ final class BlockDevice {
             }
         return StorageError(code, "log device \(path): \(text)")
     }
-    func error(_ code: StorageError.Code, _ text: String) -> StorageError {
+    func error(_ code: StorageError.Code, _ text: Sentence) -> StorageError {
         StorageError(code, "log device \(path): \(text)")
     }
 
@@ -76,7 +76,7 @@ final class BlockDevice {
         throw error(
             .full,
             "it has \(sizeBytes >> 20) MiB, and a log of \(layout.places.count) segments needs "
-                + "\((layout.neededBytes + (1 << 20) - 1) >> 20) MiB: use a larger device, or lower log.segments (for a bench, --log)"
+                + "\((layout.neededBytes + (1 << 20) - 1) >> 20) MiB: use a larger device, or lower \(.segments)\(.onlyCommand(" (for a bench, --log)"))"
         )
     }
 

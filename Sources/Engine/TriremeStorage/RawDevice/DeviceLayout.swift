@@ -54,6 +54,6 @@ public struct DeviceLayout: Equatable, Sendable {
         guard geometry.segments > segmentsMaximum else { return }
         throw StorageError(
             .settings,
-            "log.segments is \(geometry.segments), and a log on a device has \(segmentsMaximum) at most: lower it")
+            "\(.segments) is \(geometry.segments), and a log on a device has \(segmentsMaximum) at most: lower it")
     }
 }

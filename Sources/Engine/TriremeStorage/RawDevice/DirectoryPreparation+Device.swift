@@ -12,7 +12,7 @@ extension DirectoryPreparation {
         throw StorageError(
             .settings,
             "data directory \(path): \(found). To move the log, empty the directory while all other members are up, and start once "
-                + "with --join. \(Advice.beforeEmptying). Nothing was changed")
+                + "with \(.join). \(Advice.beforeEmptying). Nothing was changed")
     }
 
     /// Gives the log the number of segments that the configuration wants. No record moves: one update of the superblock changes the

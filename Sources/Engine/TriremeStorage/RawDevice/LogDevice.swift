@@ -28,9 +28,9 @@ public final class LogDevice {
     // MARK: belonging together
 
     /// Tools give it too, so it must not tell the operator of a last member to empty the directory.
-    private static let lossAdvice: String =
-        "empty the directory and start this member once with --join, never with --format, but only if a majority of the others is up. If "
-        + "not, keep the directory: trireme recover reads a log that has lost a label, and with \"logDevice\": \"/dev/null\" the snapshot alone"
+    private static let lossAdvice: Sentence =
+        "empty the directory and start this member once with \(.join), never with \(.format), but only if a majority of the others is up. If "
+        + "not, keep the directory: \(.recover) reads a log that has lost a label, and with \"logDevice\": \"/dev/null\" the snapshot alone"
 
     private static func label(in directory: String) throws(StorageError) -> DeviceLabel {
         guard let label = try DeviceLabel.inDirectory(directory) else {
@@ -201,14 +201,14 @@ public final class LogDevice {
         }
         let content = try device.content()
         let erase = "blkdiscard --zeroout --length 1MiB \(path)"
-        let advice: String
+        let advice: Sentence
         switch content {
         case .blank: return device
         case .log(let label):
             if !label.wasStarted, label.otherPath == resolved(directory), label.owner.matches(owner) { return device }
             advice =
                 "If that directory is still in use, name another device. If nobody needs that log, erase it with `\(erase)` and try again. "
-                + "To return to the same cluster, a member that has run before then needs --join, never --format"
+                + "To return to the same cluster, a member that has run before then needs \(.join), never \(.format)"
         case .foreign:
             advice = "If nobody needs that, erase it with `wipefs --all \(path) && \(erase)` and try again"
         }

@@ -30,7 +30,7 @@ extension Log where Device: ~Copyable {
         }
         throw StorageError(
             .alreadyFormatted,
-            "superblock: there is one already; start without --format and --join, or give the new identity an empty directory"
+            "superblock: there is one already; start without \(.format) and \(.join), or give the new identity an empty directory"
         )
     }
 
@@ -105,8 +105,8 @@ extension Superblock {
             throw StorageError(
                 .settings,
                 "log: it was formatted with \(geometry.segments) segments of \(geometry.segmentBytes) bytes, the "
-                    + "configuration says \(wantedGeometry.segments) of \(wantedGeometry.segmentBytes) (log.segments, "
-                    + "log.segmentMebibytes); set them back")
+                    + "configuration says \(wantedGeometry.segments) of \(wantedGeometry.segmentBytes) (\(.segments), "
+                    + "\(.segmentMebibytes)); set them back")
         }
     }
     /// What was decided under the quorums of before could be overlooked by others ◆. A log that does not know its own learns them.
@@ -120,13 +120,13 @@ extension Superblock {
                 .settings,
                 "log: its cluster was created with \(quorums.partitions) partition\(quorums.partitions == 1 ? "" : "s"), but the configuration "
                     + "says \(wanted.partitions). Their number cannot be changed, because it says where the state of each command is stored: set "
-                    + "`partitions` back in the cluster file, or begin a new cluster in new directories")
+                    + "`partitions` back in the \(.clusterFile), or begin a new cluster in new directories")
         }
         throw StorageError(
             .settings,
             "log: its cluster was created with \(quorums), but the configuration says \(wanted). They cannot be changed in the file, because "
-                + "the cluster could then reverse its decisions: set `members` and `quorums` back, or use the file that trireme member file "
-                + "prints; trireme member add, remove and quorums change a running cluster")
+                + "the cluster could then reverse its decisions: set `members` and `quorums` back, or use the file that \(.memberFilePrints)"
+                + "; \(.memberAdd), remove and quorums change a running cluster")
     }
 }
 

@@ -111,7 +111,7 @@ struct LogScan: ~Copyable {
     /// What had been durable is gone, and may have been a promise or a vote. The scan keeps what it has read: it is true.
     private mutating func lose(_ place: UInt64, _ what: String) {
         guard summary.loss == nil else { return }
-        let consequence =
+        let consequence: Sentence =
             isAlone
             ? "the last commands may be lost"
             : "a promise or a vote may be lost, so this replica's votes do not count from now on; \(Advice.forgottenMember)"

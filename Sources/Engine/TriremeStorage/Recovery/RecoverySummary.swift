@@ -26,7 +26,7 @@ public struct RecoverySummary: Sendable, Equatable {
     /// The end of the segment in which the last of them lies.
     public var damagedBefore: UInt64?
     /// What may have cost a promise, a vote or a vow, in one sentence: such a log is forgetful from now on (PROTOCOL §9 ◆).
-    public var loss: String?
+    public var loss: Sentence?
     /// Highest generation of any record of this log, stale ones behind the end too.
     public var highestWriter = Generation.zero
 }

@@ -119,7 +119,7 @@ struct StreamReader: ~Copyable {
             throw StorageError(
                 .damaged,
                 "log: segment file \(geometry.file(piece.offset)) ends \(piece.count - got) bytes early; the configuration says "
-                    + "\(geometry.segmentBytes) bytes (log.segmentMebibytes)")
+                    + "\(geometry.segmentBytes) bytes (\(.segmentMebibytes))")
         }
         return piece
     }

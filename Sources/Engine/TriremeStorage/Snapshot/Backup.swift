@@ -157,7 +157,8 @@ public enum Backup {
     /// Refuses the name of a file that is there.
     public static func checkNew(_ path: String) throws(StorageError) {
         guard access(path, F_OK) != 0 else {
-            throw StorageError(.io, "\(path) exists: name a new file, so that no earlier backup is lost")
+            throw StorageError(
+                .io, Sentence("\(path) exists: name a new file, so that no earlier backup is lost", cause: .fileExists))
         }
     }
 
@@ -175,7 +176,7 @@ public enum Backup {
         let header = try reader.header()
         let (owner, source, had) = (header.owner, header.file, header.partitions)
         let advice =
-            "write \"clusterID\": \"\(BackupDescription(header).drawClusterID())\" into its file, the same at every member. Each run draws "
+            "write \"clusterID\": \"\(BackupDescription(header).drawClusterID())\" into its \(.clusterFile), the same at every member. Each run draws "
             + "another one, and any of them will do"
         // Members of both would take each other's votes.
         guard (owner.clusterLow, owner.clusterHigh) != (identity.clusterLow, identity.clusterHigh) else {
@@ -192,7 +193,7 @@ public enum Backup {
         guard had == partitions else {
             throw StorageError(
                 .settings,
-                "\(backup) has \(had) partitions, and the new cluster's file says \(partitions): set it to \(had)")
+                "\(backup) has \(had) partitions, and the new \(.clusterFile) says \(partitions): set it to \(had)")
         }
         let existed = access(path, F_OK) == 0
         try DataDirectory.create(

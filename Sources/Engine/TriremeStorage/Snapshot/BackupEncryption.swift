@@ -1,5 +1,6 @@
 // An encrypted backup: a header, and then the bytes of a plain backup in authenticated chunks (docs/internals/disk-format.md).
 import CTrireme
+import TriremeCore
 
 ///     +0  u32 magic "TRME"   +6  u16 number of the secret     +16  salt (32)
 ///     +4  u16 version        +8  its fingerprint (8 digits)   +48  u32 checksum
@@ -125,7 +126,7 @@ final class BackupDecryptor {
     init(_ header: EncryptionHeader, of place: BackupPlace) throws(StorageError) {
         guard let keys = place.keys else {
             throw StorageError(
-                .settings, "\(place) is encrypted with \(header.secretName): name its key file with --key")
+                .settings, "\(place) is encrypted with \(header.secretName): name its key file with \(.key)")
         }
         cipher = try keys.secret(for: header, of: place).backupCipher(salt: header.salt)
         self.header = header

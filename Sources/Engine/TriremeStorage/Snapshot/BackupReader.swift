@@ -137,14 +137,14 @@ final class BackupReader {
             // Else anybody who can replace the file could have a state of their own restored.
             throw StorageError(
                 .settings,
-                "\(place) is not encrypted, so the key file cannot show who wrote it: if you trust the backup, read it without --key"
+                "\(place) is not encrypted, so the key file cannot show who wrote it: if you trust the backup, read it without \(.key)"
             )
         }
         got += try read(into: .init(rebasing: page[got...]))
         guard magic(got) == SnapshotHeader.magic else {
             let found = got == 0 ? "is empty" : "is not a backup, or its beginning is damaged"
             throw StorageError(
-                .damaged, "\(place) \(found): name what trireme backup has written, and unpack it if it is compressed")
+                .damaged, "\(place) \(found): name what \(.backup) has written, and unpack it if it is compressed")
         }
         guard got == page.count, let header = BackupHeader(page) else {
             throw place.damaged(got == page.count ? "its header does not match its checksum" : "it ends early")

@@ -1,5 +1,6 @@
 // The clusterID of a cluster that begins with a backup says so. A member that never saw the backup has nothing else to go by.
 import CTrireme
+import TriremeCore
 
 extension LogIdentity {
     /// 64 drawn bits, a mark of 32 bits that follows from the rest, and the backup's checksum.
@@ -29,8 +30,8 @@ extension LogIdentity {
         }
         return StorageError(
             .unformatted,
-            "data directory \(path): it holds no state, and cluster \(cluster) begins with a backup: run trireme restore for this member, and "
-                + "start it without --format; only if a majority of the members is restored and serves, start it once with --join"
+            "data directory \(path): it holds no state, and cluster \(cluster) begins with a backup: \(.run) \(.restore) for this member, and "
+                + "start it without \(.format); only if a majority of the members is restored and serves, start it once with \(.join)"
         )
     }
 }

@@ -88,7 +88,7 @@ extension StorageDevice where Self: ~Copyable {
         if Superblock.isUnfinished(memory) {
             throw StorageError(
                 .unformatted,
-                "superblock: formatting was interrupted. If this member has never run, start it once with --format. If it has run, check the path and the mount: "
+                "superblock: formatting was interrupted. If this member has never run, start it once with \(.format). If it has run, check the path and the mount: "
                     + Advice.lostDirectory)
         }
         return try SuperblockCopies(memory, bytes: got)

@@ -1,6 +1,7 @@
 // What one host knows of the Redis nodes of one shard: who they are, which of them answer, and which is the primary. Pure.
 import NIOCore
 import Trireme
+import TriremeEncryption
 
 /// Every member takes every command, so the primary is only the node to which clients are sent. Hosts of one site that see the same name the same one.
 struct RespShardView: Sendable {
@@ -171,7 +172,7 @@ package struct RespNodeAddress: Sendable {
 
     /// - Parameter host: `nil` for the ID of the shard itself.
     static func id(cluster: ClusterID, host: Int?) -> String {
-        Array("\(cluster) \(host ?? -1)".utf8).withUnsafeBytes(SHA1.hex)
+        Array("\(cluster) \(host ?? -1)".utf8).withUnsafeBytes(Cryptography.sha1Text)
     }
 }
 

@@ -1,6 +1,7 @@
 // Who gets in at an admin address: TLS, client certificates and users. Without the trait Encryption everybody does.
 import NIOCore
 import Trireme
+import TriremeCore
 
 #if Encryption
     import NIOSSL
@@ -89,7 +90,10 @@ package struct AdminGate: Sendable {
             _ credentials: BasicCredentials?, hasCertificate: Bool, finish: @escaping @Sendable (Verdict) -> Void
         ) {
             guard hasCertificate || access?.adminTLS?.needsCertificates != true else {
-                return finish(.refused(.text("a client certificate is needed here\n", status: 403), .noCertificate))
+                return finish(
+                    .refused(
+                        .text(AdminRefusal.needsCertificate.rawValue + " is needed here\n", status: 403), .noCertificate
+                    ))
             }
             guard let access, needsUsers else { return finish(.admitted(AdminCaller())) }
             // A browser's first request has none.
@@ -125,7 +129,7 @@ package struct AdminGate: Sendable {
             guard configuration.tls == nil, configuration.usersFile == nil else {
                 throw TriremeError(
                     .invalidConfiguration,
-                    "serveAdmin: the configuration sets \(configuration.tls == nil ? "usersFile" : "tls"), which needs the trait Encryption: ask for traits: [\"Admin\", \"Encryption\"] in Package.swift"
+                    "\(.notForC("serveAdmin: "))the configuration sets \(configuration.tls == nil ? "usersFile" : "tls"), which needs the trait Encryption: ask for traits: [\"Admin\", \"Encryption\"] in Package.swift"
                 )
             }
         }

@@ -2,6 +2,7 @@
 import Synchronization
 import Trireme
 import TriremeControl
+import TriremeCore
 
 package final class ControlRoute: Sendable {
     private struct State {
@@ -21,7 +22,7 @@ package final class ControlRoute: Sendable {
 
     convenience init(gate: AdminGate, wording: Wording, isOperable: Bool) {
         let absence =
-            if case .library = wording, !isOperable {
+            if wording != .command, !isOperable {
                 "this embedded replica takes no commands: set operable in its configuration, and restart it"
             } else {
                 "the replica is starting or ending: try again when it is ready"

@@ -79,7 +79,8 @@ final class AdminHandler: ChannelInboundHandler {
         let writer = AnswerWriter(channel: channel, request: head, closes: isClosing)
         Task { [gate, site, refusal] in
             let found = if let refusal { refusal } else { await site(request) }
-            let answer = found ?? .text("there is no page \(wholePath); / lists what there is\n", status: 404)
+            let answer =
+                found ?? .text(AdminRefusal.noPage.rawValue + " \(wholePath); / lists what there is\n", status: 404)
             await writer.write(answer) { request.caller.map(gate.isCurrent) ?? false }
         }
     }

@@ -38,7 +38,7 @@ final class AdmissionLimits: ChannelInboundHandler {
         if bytes == 0, let first = buffer.readableBytesView.first,
             policy.refusal(ofFirstByte: first, hasTLS: gate.usesTLS) == .plaintext
         {
-            let sentence = "this address uses TLS: ask with https\n"
+            let sentence = AdminRefusal.needsTLS.rawValue + ": ask with https\n"
             let answer =
                 "HTTP/1.1 400 Bad Request\r\nContent-Length: \(sentence.utf8.count)\r\nConnection: close\r\n\r\n"
             context.writeAndFlush(Self.wrapOutboundOut(ByteBuffer(string: answer + sentence)), promise: nil)

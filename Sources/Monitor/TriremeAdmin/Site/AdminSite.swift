@@ -2,6 +2,7 @@
 import CTrireme
 import Synchronization
 import Trireme
+import TriremeCore
 import TriremeReports
 import TriremeRuntime
 import TriremeText
@@ -52,7 +53,7 @@ package final class AdminSite: AdminPages {
     }
     /// The replica has ended or could not start, and its process goes on.
     package func note(failure: String) { state.withLock { ($0.failure, $0.hasStarted) = (failure, true) } }
-    private var failure: String? { state.withLock { $0.failure } ?? host?.failure.map(wording.of) }
+    private var failure: String? { state.withLock { $0.failure } ?? host?.failure?.worded(wording).text }
     var hasEnded: Bool { failure != nil || host?.hasEnded ?? isGone }
     package func show(_ store: StoreNote) { state.withLock { $0.store = store } }
     private var store: StoreNote? { hasEnded ? nil : state.withLock { $0.store } }
@@ -108,13 +109,13 @@ package final class AdminSite: AdminPages {
         let report = report
         guard report?.readiness != .ready else { return .text("ready\n") }
         guard isKnown else { return .text("not ready\n", status: 503) }
-        return .text("\(report.map { wording.of($0.reason) } ?? reasonWithoutReport)\n", status: 503)
+        return .text("\(report.map { $0.reason.worded(wording).text } ?? reasonWithoutReport)\n", status: 503)
     }
 
     /// `nil` until the replica has started, and once it is gone. The counters page may still be that of the process before.
     private var report: ReplicaReport? { host?.board.report }
     private var reasonWithoutReport: String {
-        guard !isGone else { return Readiness.ended.sentence + (failure.map { ": " + $0 } ?? "") }
+        guard !isGone else { return Readiness.ended.sentence.text + (failure.map { ": " + $0 } ?? "") }
         guard let report = page?.report, report.readiness == .starting else { return "it is starting" }
         return "it is starting; "
             + StartProgress(readBytes: report.progressBytes, snapshotBytes: report.progressTotalBytes).sentence
@@ -154,8 +155,7 @@ package final class AdminSite: AdminPages {
         if hasEnded {
             status = .ended(shard, ranges: ranges, because: failure ?? "it was told to end")
         } else if let report {
-            status = ShardStatus(shard: shard, ranges: ranges, report, page: page)
-            (status.summary, status.warnings) = (wording.of(status.summary), status.warnings.map(wording.of))
+            status = ShardStatus(shard: shard, ranges: ranges, report, page: page, wording: wording)
             status.executedCommandsPerSecond = live.executedPerSecond
         } else {
             status = ShardStatus(
@@ -176,7 +176,8 @@ package final class AdminSite: AdminPages {
         members.insert(.init(name: "replica", value: .integer(replica)), at: 0)
         // Where the disk has no room for the counters page, the replica serves all the same.
         let news = Dictionary(
-            ReportText.json(report).map { ($0.name, $0.value) }, uniquingKeysWith: { first, _ in first })
+            ReportText.json(report, wording: wording).map { ($0.name, $0.value) },
+            uniquingKeysWith: { first, _ in first })
         for place in members.indices { members[place].value = news[members[place].name] ?? members[place].value }
         members += [
             .init(name: "executedCommandsPerSecond", value: Self.rounded(live.executedPerSecond)),
@@ -189,18 +190,9 @@ package final class AdminSite: AdminPages {
             .init(name: "processorsBusy", value: .number((live.processors * 1_000).rounded() / 1_000)),
             .init(name: "binds", value: .string(live.binds(report))),
             .init(name: "refused", value: .array(refusals(page))),
-            .init(name: "warnings", value: .array((page.warnings + page.storeWarnings).map(JSON.string))),
+            .init(name: "warnings", value: .array((page.warnings(wording) + page.storeWarnings).map(JSON.string))),
         ]
-        for place in members.indices { members[place].value = worded(members[place].value) }
         return .object(members + [.init(name: "events", value: log.json)])
-    }
-    /// A sentence, or a list of them, with an embedder's calls instead of the daemon's flags.
-    private func worded(_ value: JSON) -> JSON {
-        switch value {
-        case .string(let text): .string(wording.of(text))
-        case .array(let items): .array(items.map(worded))
-        default: value
-        }
     }
     private func refusals(_ page: StatusPage) -> [JSON] {
         MetricFamily.refusals(page.entries).map {
@@ -257,7 +249,7 @@ package final class AdminSite: AdminPages {
         guard address(member) == nil else { return "heard, but its admin address \(failure)" }
         return switch wording {
         case .command: "heard; it has no adminAddress in the cluster file"
-        case .library: "heard; it has not called serveAdmin with an address that other members reach"
+        case .swift, .c: "heard; it has not called serveAdmin with an address that other members reach"
         }
     }
     /// Where the others find a member's page: its own word counts more than this replica's file. One that listens everywhere is asked at the address that it has as a member.

@@ -3,6 +3,7 @@ import CTrireme
 import Synchronization
 import Trireme
 import TriremeControl
+import TriremeCore
 import TriremeText
 
 package final class HostSite: AdminPages {

@@ -1,6 +1,7 @@
 // How the shards of one host fare, one line for each: the head of `trireme status` and of the host's page.
 import FoundationEssentials
 import Trireme
+import TriremeCore
 import TriremeRuntime
 import TriremeText
 
@@ -85,7 +86,7 @@ package struct ShardStatus: Decodable, Sendable {
         (self.shard, self.ranges, self.state, self.summary) = (shard, ranges, state, summary)
     }
 
-    package init(shard: Int, ranges: String, _ report: ReplicaReport, page: StatusPage?) {
+    package init(shard: Int, ranges: String, _ report: ReplicaReport, page: StatusPage?, wording: Wording = .command) {
         let state: State =
             switch report.readiness {
             case .ready: .ready
@@ -94,7 +95,8 @@ package struct ShardStatus: Decodable, Sendable {
             default: .notReady
             }
         self.init(
-            shard: shard, ranges: ranges, state: state, summary: String(ReportText.headline("", report).dropFirst()))
+            shard: shard, ranges: ranges, state: state,
+            summary: String(ReportText.headline("", report, wording: wording).dropFirst()))
         guard state != .starting, state != .ended else { return }
         replica = report.me
         role = report.role == .observer ? "non-voting" : "\(report.role)"
@@ -102,7 +104,9 @@ package struct ShardStatus: Decodable, Sendable {
         membersHeard = report.ids.count { $0 == report.me || report.members[$0].isHeard }
         executedSlot = report.executedSlot
         executedCommands = page?["executedCommands"]
-        warnings = ReportText.alarms(report) + (page.map { $0.warnings + $0.accessWarnings + $0.storeWarnings } ?? [])
+        warnings =
+            ReportText.alarms(report, wording: wording)
+            + (page.map { $0.warnings(wording) + $0.accessWarnings + $0.storeWarnings } ?? [])
         if let page { take(locksOf: page) }
     }
 

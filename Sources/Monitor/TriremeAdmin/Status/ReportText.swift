@@ -52,23 +52,26 @@ package enum ReportText {
         return Format.table(rows.map { zip(head, $0).filter { !omitted.contains($0.0) }.map(\.1) }).map { "  " + $0 }
     }
 
-    package static func headline(_ name: String, _ report: ReplicaReport) -> String {
+    package static func headline(_ name: String, _ report: ReplicaReport, wording: Wording = .command) -> String {
+        let reason: String = report.reason.worded(wording).text
         switch report.readiness {
         case .ended: return "\(name) has ended"
         case .starting:
             let reached = StartProgress(
                 readBytes: report.progressBytes, snapshotBytes: report.progressTotalBytes)
             return "\(name) is not ready: it is starting; \(reached.sentence)"
-        case .hung, .stuck: return "\(name) is not ready: \(report.reason)"
+        case .hung, .stuck: return "\(name) is not ready: \(reason)"
         case .ready: return "\(name) is ready: \(role(report))"
         case .needsSnapshot, .behind:
-            return "\(name) is not ready: \(report.readiness.sentence) (\(Chronicle.progress(report))); \(role(report))"
-        default: return "\(name) is not ready: \(report.reason); \(role(report))"
+            return "\(name) is not ready: \(reason) (\(Chronicle.progress(report))); \(role(report))"
+        default: return "\(name) is not ready: \(reason); \(role(report))"
         }
     }
 
-    static func alarms(_ report: ReplicaReport) -> [String] {
-        Alarm.all(members: report.members.count).filter { $0.isRaised(in: report) }.map { $0.sentence(report) }
+    static func alarms(_ report: ReplicaReport, wording: Wording = .command) -> [String] {
+        Alarm.all(members: report.members.count).filter { $0.isRaised(in: report) }.map {
+            $0.sentence(report).worded(wording).text
+        }
     }
 
     private static func troubles(_ report: ReplicaReport) -> [String] {
@@ -199,7 +202,7 @@ package enum ReportText {
     }
 
     /// What `--json` adds to the counters.
-    package static func json(_ report: ReplicaReport) -> [JSON.Member] {
+    package static func json(_ report: ReplicaReport, wording: Wording = .command) -> [JSON.Member] {
         let members = report.ids.map { (id: Int) -> JSON in
             let member = report.members[id]
             // Inside the literal, these conversions take the type checker 20 s.
@@ -227,7 +230,8 @@ package enum ReportText {
         }
         return [
             .init(name: "isReady", value: .bool(report.readiness == .ready)),
-            .init(name: "reason", value: report.readiness == .ready ? .null : .string(report.reason)),
+            .init(
+                name: "reason", value: report.readiness == .ready ? .null : .string(report.reason.worded(wording).text)),
             .init(name: "role", value: .string("\(report.role)")),
             .init(name: "sequencer", value: report.sequencer.map(JSON.integer) ?? .null),
             .init(name: "ordering", value: .string("\(report.ordering)")),
@@ -243,7 +247,7 @@ package enum ReportText {
             .init(name: "slowModes", value: .unsigned(report.slowModes)),
             .init(name: "awaitedMembers", value: .unsigned(UInt64(report.awaitedMembers.bits))),
             .init(name: "faultyLinks", value: .unsigned(UInt64(report.faultyLinks.bits))),
-            .init(name: "alarms", value: .array(alarms(report).map(JSON.string))),
+            .init(name: "alarms", value: .array(alarms(report, wording: wording).map(JSON.string))),
             .init(name: "members", value: .array(members)),
         ]
     }

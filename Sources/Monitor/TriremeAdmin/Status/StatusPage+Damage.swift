@@ -4,8 +4,8 @@ import TriremeText
 
 extension StatusPage {
     /// One sentence for each kind of loss that an operator has to act upon.
-    var damageWarnings: [String] {
-        var lines: [String] = []
+    var damageWarnings: [Sentence] {
+        var lines: [Sentence] = []
         if self["isStoppedByDamage"] != 0 {
             lines.append(
                 "\(subject) executes nothing and refuses its clients: commands that come next in the order are lost, or too many members "
@@ -15,7 +15,7 @@ extension StatusPage {
         let skipped = self["skippedBatches"]
         if skipped > 0 {
             lines.append(
-                "\(subject) went on without \(Format.grouped(skipped)) batches that its disk had lost, as --skip-lost says"
+                "\(subject) went on without \(Format.grouped(skipped)) batches that its disk had lost, as \(.skipLost) says"
             )
         }
         if self["isForgetful"] != 0 {
@@ -24,7 +24,7 @@ extension StatusPage {
                     + "count; \(Advice.forgottenMember)"
                     + (self["readmissionSlot"] > 0
                         ? ". They have told it what may depend on its lost promises and votes: it has to execute slot \(self["readmissionSlot"])"
-                        : ". After a second loss within a day, or if readmit is manual, it also needs trireme member readmit")
+                        : ". After a second loss within a day, or if \(.readmitIsManual), it also needs \(.readmit)")
             )
         }
         let damaged = self["damagedBatches"]

@@ -1,6 +1,7 @@
 // A replica's counters page at one moment, as `trireme status` and the admin server show it.
 import CTrireme
 import TriremeConfiguration
+import TriremeCore
 import TriremeReports
 import TriremeRuntime
 import TriremeText
@@ -50,9 +51,10 @@ extension StatusPage {
     }
 
     /// What an operator has to act upon, one sentence each.
-    package var warnings: [String] {
+    package var warnings: [String] { warnings(.command) }
+    func warnings(_ wording: Wording) -> [String] {
         let stranger = StrangerWarning.line(subject, { self[$0] }, now: readNanoseconds)
-        return damageWarnings + (stranger.map { [$0] } ?? [])
+        return (damageWarnings + (stranger.map { [$0] } ?? [])).map { $0.worded(wording).text }
     }
 
     package var machineLines: [String] { notes.map(\.printable) }

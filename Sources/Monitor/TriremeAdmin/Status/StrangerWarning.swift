@@ -1,5 +1,6 @@
 // What `trireme status` says of datagrams that name a member and do not come from its address.
 import Trireme
+import TriremeCore
 import TriremeReports
 import TriremeText
 
@@ -10,7 +11,7 @@ package enum StrangerWarning {
     /// - Parameters:
     ///   - subject: whose counters they are, as a sentence begins.
     ///   - now: in nanoseconds since 1970.
-    package static func line(_ subject: String, _ counter: (String) -> UInt64, now: UInt64) -> String? {
+    package static func line(_ subject: String, _ counter: (String) -> UInt64, now: UInt64) -> Sentence? {
         let address = counter("strangerAddress")
         let ago = (now - min(now, counter("strangerHeardNanoseconds"))) / 1_000_000_000
         guard address != 0, ago < seconds else { return nil }

@@ -95,7 +95,7 @@ package struct BenchReplica {
                 }
                 page.allocations = allocations()
                 if let failure = host.failure {
-                    complain(failure)
+                    complain(failure.text)
                     return 1
                 }
                 usleep(5_000)

@@ -62,7 +62,7 @@ package struct BenchDaemon {
         while signals.wait(milliseconds: 0) == .none {
             guard let connection = Self.accept(listener, milliseconds: 200) else { continue }
             do throws(CLIError) {
-                try connection.challenge(token, milliseconds: Self.patienceMilliseconds)
+                try connection.admit(token, milliseconds: Self.patienceMilliseconds)
                 Terminal.say("\(connection.peer) begins a run")
                 var session = try HostSession(self, connection, listener)
                 guard try session.serve(signals) else { return }

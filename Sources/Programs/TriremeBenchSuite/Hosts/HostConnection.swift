@@ -1,94 +1,149 @@
-// The TCP connection between a benchmark's controller and a daemon. Both prove that they hold the token, and then encrypt.
+// The TCP connection between a benchmark's controller and a daemon. A frame is a length (4 bytes), a kind (1) and a body.
 import CTrireme
 import FoundationEssentials
 import Glibc
-import TriremeBench
-import TriremeEncryption
+import TriremeClientProtocol
 import TriremeTerminal
 
-/// Belongs to one thread.
+/// The daemon sends one frame in plaintext: a hello, or a refusal. All other frames go through TLS, with the token as its key.
+/// It belongs to one thread.
 package final class HostConnection {
-    typealias Kind = HostFrames.Kind
-    typealias Frame = HostFrames.Frame
+    package enum Kind: UInt8 {
+        /// Earlier releases begin with it.
+        case olderHello = 1
+        /// A sentence: why the other side is not served.
+        case refusal = 2
+        /// JSON.
+        case message = 3
+        /// Changes of the replica's shared page, of its counters, and of its process.
+        case page = 4
+        case counters = 5
+        case process = 6
+        /// Monotonic clocks: the controller's; and that with the daemon's.
+        case ping = 7
+        case pong = 8
+        /// Each side's first frame.
+        case hello = 10
+    }
+    package struct Frame {
+        package var kind: Kind
+        package var body: [UInt8]
+    }
 
-    private static let sendSeconds = 10
+    private static let sendMilliseconds: Int32 = 10_000
+    private static let headBytes: Int = 5
+    /// Until the other side has proved that it holds the token.
+    private static let plainBodyMaximum: Int = 256
+    /// A page that has changed as a whole has 70 KB.
+    private static let bodyMaximum: Int = 1 << 20
+    private static let sameBuild: String = "install the same build on every host"
 
-    private let descriptor: Int32
     /// For messages: "host 1 (10.0.0.2:7500)".
     let peer: String
-    private var frames: HostFrames
+    private var stream: SocketStream
+    private var hasMet: Bool = false
 
     package init(_ descriptor: Int32, peer: String) {
-        self.descriptor = descriptor
-        self.peer = peer
-        frames = HostFrames(peer: peer)
-        var yes: Int32 = 1
-        setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &yes, socklen_t(MemoryLayout<Int32>.size))
-        var patience = timeval(tv_sec: Self.sendSeconds, tv_usec: 0)
-        setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &patience, socklen_t(MemoryLayout<timeval>.size))
+        _ = fcntl(descriptor, F_SETFL, O_NONBLOCK)
+        (stream, self.peer) = (SocketStream(descriptor: descriptor, tls: nil), peer)
     }
-    deinit { close(descriptor) }
+
+    // MARK: The beginning
+
+    /// The daemon's part. Throws where the other side does not hold the token.
+    package func admit(_ token: BenchToken, milliseconds: Int) throws(CLIError) {
+        stream = SocketStream(descriptor: ownDescriptor(), tls: nil) { token.session(isServer: true) }
+        try send(.hello, [])
+        guard try next(milliseconds: milliseconds)?.kind == .hello, stream.isKeyed else {
+            throw CLIError("\(peer) has not proved that it holds the token")
+        }
+        hasMet = true
+        try send(.hello, [])
+    }
+
+    /// The controller's part. Throws where the daemon refuses, or does not hold the token itself.
+    package func meetDaemon(_ token: BenchToken, milliseconds: Int) throws(CLIError) {
+        try awaitHello(milliseconds)
+        stream = SocketStream(descriptor: ownDescriptor(), tls: token.session(isServer: false))
+        try send(.hello, [])
+        try awaitHello(milliseconds)
+        hasMet = true
+    }
+
+    private func awaitHello(_ milliseconds: Int) throws(CLIError) {
+        guard let frame = try next(milliseconds: milliseconds) else {
+            throw CLIError("\(peer) does not answer: is a trireme bench-daemon running there?")
+        }
+        switch frame.kind {
+        case .hello: return
+        case .refusal: throw CLIError("\(peer) refuses this run: \(String(decoding: frame.body, as: UTF8.self))")
+        case .olderHello: throw CLIError("\(peer) runs an older release: \(Self.sameBuild)")
+        default: throw otherProtocol
+        }
+    }
+
+    /// For the next stream, since the present one closes its own.
+    private func ownDescriptor() -> Int32 { fcntl(stream.descriptor, F_DUPFD_CLOEXEC, 0) }
 
     // MARK: Sending
 
-    func send(_ kind: Kind, _ body: [UInt8]) throws(CLIError) {
-        let bytes = frames.encode(kind, body)
-        var offset = 0
-        while offset < bytes.count {
-            let count = bytes.withUnsafeBytes {
-                Glibc.send(descriptor, $0.baseAddress! + offset, $0.count - offset, Int32(MSG_NOSIGNAL))
-            }
-            if count < 0 && errno == EINTR { continue }
-            guard count > 0 else { throw CLIError("\(peer) takes no more (\(String(cString: strerror(errno))))") }
-            offset += count
-        }
+    package func send(_ kind: Kind, _ body: [UInt8]) throws(CLIError) {
+        stream.output.append(UInt32(body.count))
+        stream.output.append(kind.rawValue)
+        body.withUnsafeBytes { stream.output.append($0) }
+        try flush()
     }
     func send(_ message: some Encodable) throws(CLIError) {
-        do {
-            try send(.message, Array(JSONEncoder().encode(message)))
-        } catch let error as CLIError {
-            throw error
-        } catch {
+        let bytes: [UInt8]
+        do { bytes = Array(try JSONEncoder().encode(message)) } catch {
             throw CLIError("a message to \(peer) could not be written: \(error)")
         }
+        try send(.message, bytes)
     }
     /// Changes of a page, if there are any.
     func send(changes: [UInt8], _ kind: Kind) throws(CLIError) { if !changes.isEmpty { try send(kind, changes) } }
 
-    // MARK: Receiving
+    private func flush() throws(CLIError) {
+        while true {
+            do { try stream.flush() } catch { throw failure(error) }
+            guard stream.isBlocked else { return }
+            var room = pollfd(fd: stream.descriptor, events: Int16(POLLOUT), revents: 0)
+            guard poll(&room, 1, Self.sendMilliseconds) != 0 else {
+                throw CLIError("\(peer) has taken nothing for \(Self.sendMilliseconds / 1_000) s")
+            }
+        }
+    }
 
-    /// For poll(2).
-    var waiting: pollfd { pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0) }
+    // MARK: Receiving
 
     /// The next frame, if a whole one comes within so many milliseconds.
     /// - Throws: when the other side is gone, or sends what is no frame.
-    func next(milliseconds: Int) throws(CLIError) -> Frame? {
-        let end = trm_monotonic_nanoseconds() + UInt64(milliseconds) * 1_000_000
+    package func next(milliseconds: Int) throws(CLIError) -> Frame? {
+        let end: UInt64 = trm_monotonic_nanoseconds() + UInt64(milliseconds) * 1_000_000
         while true {
             if let frame = try takeFrame() { return frame }
-            let now = trm_monotonic_nanoseconds()
-            var waiting = waiting
-            let ready = poll(&waiting, 1, now >= end ? 0 : Int32((end - now) / 1_000_000 + 1))
+            let now: UInt64 = trm_monotonic_nanoseconds()
+            var waiting = pollfd(fd: stream.descriptor, events: Int16(POLLIN), revents: 0)
+            let ready: Int32 = poll(&waiting, 1, now >= end ? 0 : Int32((end - now) / 1_000_000 + 1))
             guard ready > 0 else {
                 if ready < 0 && errno == EINTR && now < end { continue }
                 return nil
             }
-            var bytes = [UInt8](repeating: 0, count: 65_536)
-            let count = recv(descriptor, &bytes, bytes.count, 0)
-            if count < 0 && errno == EINTR { continue }
-            guard count > 0 else {
-                throw CLIError(
-                    "\(peer) has closed the connection" + (count < 0 ? " (\(String(cString: strerror(errno))))" : ""))
-            }
-            frames.receive(bytes.prefix(count))
+            do { _ = try stream.receive() } catch { throw failure(error) }
+            // The handshake has answers to send.
+            if !hasMet { try flush() }
         }
     }
 
     private func takeFrame() throws(CLIError) -> Frame? {
-        do { return try frames.next() } catch {
-            shutdown(descriptor, Int32(SHUT_RDWR))
-            throw error
-        }
+        let bytes: UnsafeRawBufferPointer = stream.input.bytes
+        guard bytes.count >= Self.headBytes else { return nil }
+        let length = Int(UInt32(littleEndian: bytes.loadUnaligned(as: UInt32.self)))
+        guard length <= (stream.isKeyed ? Self.bodyMaximum : Self.plainBodyMaximum), let kind = Kind(rawValue: bytes[4])
+        else { throw otherProtocol }
+        guard bytes.count >= Self.headBytes + length else { return nil }
+        defer { stream.input.removeFirst(Self.headBytes + length) }
+        return Frame(kind: kind, body: Array(bytes[Self.headBytes..<Self.headBytes + length]))
     }
 
     static func message<Message: Decodable>(_ type: Message.Type, in frame: Frame) throws(CLIError) -> Message {
@@ -99,59 +154,21 @@ package final class HostConnection {
         }
     }
 
-    // MARK: Proofs
-
-    /// The daemon's part. Throws where the other side does not hold the token.
-    package func challenge(_ token: BenchToken, milliseconds: Int) throws(CLIError) {
-        let mine = BenchProof.drawChallenge()
-        try send(.proof, mine)
-        guard let answer = try next(milliseconds: milliseconds), answer.kind == .proof,
-            answer.body.count == 2 * BenchProof.bytes
-        else { throw CLIError("\(peer) did not answer the challenge") }
-        let theirs = Array(answer.body.prefix(BenchProof.bytes))
-        let proof = Array(answer.body.suffix(BenchProof.bytes))
-        guard BenchProof.encrypts(theirs) else {
-            try? send(.refusal, Array("it runs a newer release, which encrypts the connection: \(Self.sameBuild)".utf8))
-            throw olderRelease
-        }
-        guard Cryptography.areEqual(proof, token.proof(of: .controller, mine + theirs)) else {
-            try? send(
-                .refusal, Array("it has another token: copy one file to every host, as trireme keygen made it".utf8))
-            throw CLIError("\(peer) does not hold the token of this daemon")
-        }
-        try send(.proof, token.proof(of: .daemon, mine + theirs))
-        frames.encrypt(as: .daemon, token, challenges: mine + theirs)
+    private var otherProtocol: CLIError {
+        CLIError("\(peer) does not speak this binary's benchmark protocol: \(Self.sameBuild)")
     }
 
-    /// The controller's part. Throws where the daemon refuses, or does not hold the token itself.
-    package func answerChallenge(_ token: BenchToken, milliseconds: Int) throws(CLIError) {
-        let theirs = try proof(milliseconds)
-        guard BenchProof.encrypts(theirs) else {
-            // An older daemon does not know this kind, and so logs that the builds differ.
-            try? send(.encrypted, [])
-            throw olderRelease
+    private func failure(_ end: SocketStream.End) -> CLIError {
+        switch end {
+        case .closed where !hasMet:
+            CLIError("\(peer) has closed the connection at its start: give both the same token, and \(Self.sameBuild)")
+        case .closed: CLIError("\(peer) has closed the connection")
+        case .failed(let number): CLIError("\(peer) has closed the connection (\(String(cString: strerror(number))))")
+        case .plaintext: otherProtocol
+        case .tls where !hasMet:
+            CLIError("\(peer) has another token: copy one file to every host, as trireme keygen made it")
+        case .tls(let reason):
+            CLIError("the connection to \(peer) has failed (\(reason)): check the network between the hosts")
         }
-        let mine = BenchProof.drawChallenge()
-        try send(.proof, mine + token.proof(of: .controller, theirs + mine))
-        guard Cryptography.areEqual(try proof(milliseconds), token.proof(of: .daemon, theirs + mine)) else {
-            throw CLIError("\(peer) does not hold this token: copy one file to every host, as trireme keygen made it")
-        }
-        frames.encrypt(as: .controller, token, challenges: theirs + mine)
-    }
-    private static let sameBuild: String = "install the same build on every host"
-    private var olderRelease: CLIError {
-        CLIError("\(peer) runs an older release, which does not encrypt the connection: \(Self.sameBuild)")
-    }
-    private func proof(_ milliseconds: Int) throws(CLIError) -> [UInt8] {
-        guard let frame = try next(milliseconds: milliseconds) else {
-            throw CLIError("\(peer) does not answer: is a trireme bench-daemon running there?")
-        }
-        if frame.kind == .refusal {
-            throw CLIError("\(peer) refuses this run: \(String(decoding: frame.body, as: UTF8.self))")
-        }
-        guard frame.kind == .proof, frame.body.count == BenchProof.bytes else {
-            throw CLIError("\(peer) is not a trireme bench-daemon of this build")
-        }
-        return frame.body
     }
 }

@@ -68,7 +68,7 @@ package final class RemoteReplica: HostedReplica, @unchecked Sendable {
         }
         counters = memory.assumingMemoryBound(to: UInt64.self)
         connection = HostConnection(try address.connect(name), peer: name)
-        try connection.answerChallenge(token, milliseconds: 10_000)
+        try connection.meetDaemon(token, milliseconds: 10_000)
         guard let first = try connection.next(milliseconds: 10_000), first.kind == .message else {
             throw CLIError("\(name) says nothing of itself: is it a daemon of the same build?")
         }

@@ -187,7 +187,7 @@ package struct RecoveryBench {
             }
             while answered < count {
                 if client.poll({ _, _ in answered += 1 }) == 0 {
-                    if let failure = host.failure { throw CLIError(failure) }
+                    if let failure = host.failure { throw CLIError(failure.text) }
                     usleep(50)
                 }
             }

@@ -25,7 +25,7 @@ package struct LoadedHost: Sendable {
         let plan = try HostPlan(configuration, host: host, dataDirectory: dataDirectory)
         let replicas = try plan.parts.map(start)
         while true {
-            if let failure = replicas.lazy.compactMap(\.failure).first { throw CLIError(failure) }
+            if let failure = replicas.lazy.compactMap(\.failure).first { throw CLIError(failure.text) }
             usleep(100_000)
         }
     }

@@ -127,7 +127,7 @@ package final class StateCluster {
     package func wait(seconds: Double, for what: String, _ condition: () throws -> Bool) throws {
         let end = trm_monotonic_nanoseconds() + UInt64(seconds * 1e9)
         while try !condition() {
-            for host in hosts { if let failure = host?.failure { throw CLIError(failure) } }
+            for host in hosts { if let failure = host?.failure { throw CLIError(failure.text) } }
             guard trm_monotonic_nanoseconds() < end else {
                 throw CLIError("waited \(Int(seconds)) s for \(what), in vain")
             }

@@ -73,14 +73,12 @@ package struct ClusterDirectory {
         isNew = true
         // The mark first, and the file in one piece: wherever this is interrupted, the next start goes on with it.
         let mark = "\(path)/\(Self.markName)"
-        let made = open(mark, O_CREAT | O_WRONLY | O_CLOEXEC, 0o600)
-        guard made >= 0 else { throw CLIError("\(mark) cannot be made (\(String(cString: strerror(errno))))") }
-        close(made)
+        guard SmallFile(path: mark).write([]) else {
+            throw CLIError("\(mark) cannot be made (\(String(cString: strerror(errno))))")
+        }
         unlink("\(path)/\(Self.keyName)")
         try KeyFile().create(at: "\(path)/\(Self.keyName)")
-        unlink(file + ".new")
-        try ClusterFileText.write(new, to: file + ".new")
-        guard rename(file + ".new", file) == 0 else {
+        guard SmallFile(path: file).write(Array((ClusterFileText.json(new).text + "\n").utf8)) else {
             throw CLIError("\(file) cannot be made (\(String(cString: strerror(errno))))")
         }
         configuration = try ClusterFile.loadFounding(file)
@@ -179,7 +177,8 @@ package struct ClusterDirectory {
             }
             // A key without the mark is somebody else's, and must not be replaced.
             let isOurKey = name == keyName && access("\(path)/\(markName)", F_OK) == 0
-            guard isOurKey || [".", "..", "lost+found", markName, "cluster.json.new"].contains(name) else {
+            guard isOurKey || [".", "..", "lost+found", markName, markName + ".new", "cluster.json.new"].contains(name)
+            else {
                 return false
             }
         }

@@ -2,6 +2,7 @@
 import Glibc
 import TriremeAdmin
 import TriremeControl
+import TriremeCore
 import TriremeShards
 import TriremeTerminal
 
@@ -65,7 +66,7 @@ extension ReplicaLink {
     /// Of a host. `nil` where its release lacks the request.
     func askIfKnown(_ request: String) throws -> String? {
         do { return try ask(request) } catch {
-            guard MissingShard.isCause(of: error) else { throw error }
+            guard error.isCaused(by: .shardNotNamed) else { throw error }
             return nil
         }
     }

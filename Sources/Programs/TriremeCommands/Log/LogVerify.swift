@@ -111,11 +111,11 @@ struct LogVerify: ParsableCommand {
         }
         if let loss = start.loss {
             lines.append(
-                "it becomes non-voting: it executes commands and serves its clients, but its votes do not count until all others are up, since: \(loss)"
+                "it becomes non-voting: it executes commands and serves its clients, but its votes do not count until all others are up, since: \(loss.text)"
             )
         } else if start.isForgetful {
             lines.append(
-                "it is non-voting already; \(Advice.forgottenMember)")
+                "it is non-voting already; \(Advice.forgottenMember.text)")
         }
         return lines
     }
@@ -132,7 +132,7 @@ struct LogVerify: ParsableCommand {
                     "starts": .bool(true), "endOffset": .unsigned(start.endOffset), "records": .unsigned(start.records),
                     "generationAbove": LogText.json(start.highestGeneration),
                     "batchesToFetch": .integer(start.damagedBatches), "isForgetful": .bool(start.isForgetful),
-                    "becomesForgetful": start.loss.map { .string($0) } ?? .null,
+                    "becomesForgetful": start.loss.map { .string($0.text) } ?? .null,
                     "snapshotToFetch": start.unreadableSnapshot.map { .string($0) } ?? .null,
                 ])
             case .runs: .null

@@ -189,7 +189,7 @@ struct BackupCommand: ParsableCommand {
         let copier = SnapshotCopier(allowsStale: allowStale)
         let found: BackupDescription
         do { found = try copier.copy(from: replica, to: place) } catch {
-            guard shard.id == nil, MissingShard.isCause(of: error) else { throw error }
+            guard shard.id == nil, error.isCaused(by: .shardNotNamed) else { throw error }
             return try SetBackup(
                 copier: copier, key: key, credentials: remote.credentials, host: replica, address: remote.at,
                 loss: loss.accepted

@@ -135,25 +135,20 @@ struct RecoverCommand: ParsableCommand {
     }
 
     /// To be typed as they are, on one machine; on several, each where its member shall live.
-    private func tellCommands(_ configuration: Configuration, _ config: String, _ file: String, clusterID: String)
+    private func tellCommands(_ old: Configuration, _ config: String, _ file: String, clusterID: String)
         throws
     {
         func directory(_ id: Int) -> String { Self.quoted("\(parent)new-\(id)") }
         Terminal.say(
             "\nTo begin a new cluster with it, write its file. This is the old one with another clusterID; change the members as you need, since it may list some that have left:\n"
         )
-        var (configuration, required) = (configuration, configuration)
-        _ = try RequiredAccess(in: from, &required, written: configuration, source: config)
-        if configuration.founded != nil || required.usersFile != configuration.usersFile
-            || required.tls != configuration.tls
-        {
-            required.clusterID = ClusterID(clusterID) ?? required.clusterID
-            configuration = required.founded == nil ? required : Self.founding(like: required)
-            Terminal.say("    echo \(Self.quoted(ClusterFileText.json(configuration).line)) >new.json")
-        } else {
-            Terminal.say(
-                "    sed 's/\\(\"clusterID\"[^\"]*\"\\)[^\"]*/\\1\(clusterID)/' \(Self.quoted(config)) >new.json")
-        }
+        var required: Configuration = old
+        _ = try RequiredAccess(in: from, &required, written: old, source: config)
+        required.clusterID = ClusterID(clusterID) ?? required.clusterID
+        // The new file may be in another folder than the old one.
+        let configuration: Configuration = (required.founded == nil ? required : Self.founding(like: required))
+            .withAbsolutePaths
+        Terminal.say("    printf '%s\\n' \(Self.quoted(ClusterFileText.json(configuration).line)) >new.json")
         Terminal.say("\nCopy both files to the members' hosts, and make every member before any of them starts:\n")
         for member in configuration.members {
             Terminal.say(

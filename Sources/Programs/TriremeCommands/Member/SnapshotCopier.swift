@@ -29,14 +29,8 @@ struct SnapshotCopier {
             _ = try wait(for: "snapshot-taken \(request)", at: replica, "waiting for the replica's snapshot")
             return .max
         }
-        do {
-            return UInt64(
-                try wait(for: "snapshot-begun \(request)", at: replica, "waiting for the replica to begin its snapshot")
-            )
-        } catch {
-            guard "\(error)".hasSuffix("is not understood by this program") else { throw error }
-            return nil
-        }
+        return UInt64(
+            try wait(for: "snapshot-begun \(request)", at: replica, "waiting for the replica to begin its snapshot"))
     }
 
     func copy(_ request: String, from replica: any ReplicaLink, to place: BackupPlace) throws -> BackupDescription {
@@ -69,17 +63,9 @@ struct SnapshotCopier {
         }
     }
     private func checkIsCurrent(_ replica: any ReplicaLink) throws {
-        guard !allowsStale, let barrier = try beginBarrier(replica) else { return }
+        guard !allowsStale else { return }
+        let barrier = try replica.ask("barrier")
         _ = try wait(
             for: "barrier-passed \(barrier)", at: replica, "waiting for a quorum, and for the replica to catch up")
-    }
-
-    /// `nil` where the replica runs an earlier release, which has no barrier. It has to be ready instead.
-    private func beginBarrier(_ replica: any ReplicaLink) throws -> String? {
-        do { return try replica.ask("barrier") } catch {
-            guard "\(error)".hasSuffix("is not understood by this program") else { throw error }
-            guard let report = try replica.page().report, report.readiness != .ready else { return nil }
-            throw CLIError("the replica is not ready: \(report.reason); ask another one, or add --allow-stale")
-        }
     }
 }

@@ -3,6 +3,7 @@ import ArgumentParser
 import TriremeAdmin
 import TriremeCLISupport
 import TriremeControl
+import TriremeCore
 import TriremeTerminal
 
 struct UpgradeCommand: ParsableCommand {
@@ -24,7 +25,7 @@ struct UpgradeCommand: ParsableCommand {
         do {
             let link = try replica.link()
             do { Terminal.say("This replica " + (try ask(link))) } catch {
-                guard replica.shard.id == nil, MissingShard.isCause(of: error) else { throw error }
+                guard replica.shard.id == nil, error.isCaused(by: .shardNotNamed) else { throw error }
                 try askShards(of: link)
             }
         } catch {

@@ -4,6 +4,8 @@ import Glibc
 import Synchronization
 import Trireme
 import TriremeAdmin
+import TriremeControl
+import TriremeCore
 import TriremeStorage
 import TriremeTerminal
 
@@ -84,7 +86,7 @@ final class RemoteReplica: ReplicaLink {
         // What has gone into a stream cannot be taken back.
         for _ in 0..<(place.stream == nil ? 3 : 0) {
             do { return try copy("snapshot-bytes", to: place, progress) } catch {
-                guard "\(error)".hasSuffix(ReplicaControl.replacedSnapshot) else { throw error }
+                guard error.isCaused(by: .snapshotReplaced) else { throw error }
             }
         }
         return try copy("snapshot-bytes", to: place, progress)
@@ -188,7 +190,8 @@ final class RemoteReplica: ReplicaLink {
         let response = try outcome.mapError(noAnswer).get()
         guard response.status != 200 else { return response }
         let text = Self.text(response)
-        if text.hasPrefix("this address uses TLS") { throw NeedsTLS(description: "\(address) uses TLS: use https") }
+        let refusal: AdminRefusal? = AdminRefusal(received: text)
+        if refusal == .needsTLS { throw NeedsTLS(description: "\(address) uses TLS: use https") }
         guard response.headers.first(name: "Content-Type")?.hasPrefix("text/plain") == true, !text.isEmpty else {
             throw noAnswer(.foreign)
         }
@@ -198,11 +201,11 @@ final class RemoteReplica: ReplicaLink {
                 "\(address) needs a user: "
                     + (address.isPlain ? "set tls in its cluster file, and give --user" : "give --user"))
         case 401: throw CLIError("\(address) does not admit this user with this secret: check both")
-        case 403 where text.hasPrefix("a client certificate"):
+        case 403 where refusal == .needsCertificate:
             throw CLIError("\(address) needs a client certificate: give --certificate and --private-key")
-        case 404 where text.hasPrefix("there is no page"), 405:
+        case 404 where refusal == .noPage, 405:
             throw CLIError("\(address) runs a release without commands from other hosts: run the command on its host")
-        default: throw CLIError(text)
+        default: throw ControlError(Sentence(received: text))
         }
     }
 

@@ -19,8 +19,7 @@ package enum FinalFailure {
         switch error.code {
         case .invalidConfiguration, .wrongCluster, .dataDirectory, .damagedLog, .unsupportedVersion: return true
         case .stopped:
-            return error.cause.map(isFinal) == true
-                || (0..<Limits.members).contains { error.message.hasSuffix(Advice.removed(ReplicaID($0))) }
+            return error.cause.map(isFinal) == true || error.isCaused(by: .memberRemoved)
         default: return false
         }
     }

@@ -5,6 +5,7 @@ import Trireme
 import TriremeAccess
 import TriremeAdmin
 import TriremeControl
+import TriremeCore
 import TriremeKeyValue
 import TriremeRESP
 import TriremeRuntime
@@ -22,7 +23,7 @@ protocol ReplicaSupervisor {
     /// Whether the directory has taken the replica off a host that goes on.
     var isDismissed: Bool { get }
     /// Called before anything is stopped, which may take long on a disk that fails.
-    func ends(failure: String?)
+    func ends(failure: Sentence?)
 }
 
 extension ReplicaSupervisor {

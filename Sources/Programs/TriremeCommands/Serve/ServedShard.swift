@@ -24,11 +24,7 @@ struct ServedShard: ReplicaSupervisor, Sendable {
         DispatchQueue(label: "trireme-shard-\(id)").async {
             var shard = self
             do { try replica(incarnation.mode()).run(under: &shard) } catch {
-                // The shard's number stands before it wherever it is shown.
-                let explained = (error as? TriremeError).map {
-                    incarnation.part.explain($0).message.trimmingPrefix("shard \(id): ")
-                }
-                ends(failure: explained.map(String.init) ?? "\(error)", cause: error)
+                ends(failure: (error as? TriremeError).map(incarnation.part.reason) ?? "\(error)", cause: error)
             }
             incarnation.release()
         }
@@ -50,14 +46,15 @@ struct ServedShard: ReplicaSupervisor, Sendable {
     func goesOn() -> Bool { host.runs(id) }
     var isDismissed: Bool { !host.runs(id) && !host.isEnding }
 
-    func ends(failure: String?) { ends(failure: failure, cause: nil) }
+    func ends(failure: Sentence?) { ends(failure: failure, cause: nil) }
 
-    private func ends(failure: String?, cause: (any Error)?) {
+    private func ends(failure: Sentence?, cause: (any Error)?) {
         guard let failure, let before = host.supervisor[id], before.failure == nil else { return }
-        if failure.hasSuffix(Advice.removed(ReplicaID(incarnation.part.member))) { host.site.leave(id) }
-        site.note(failure: failure)
+        if failure.cause == .memberRemoved { host.site.leave(id) }
+        site.note(failure: failure.text)
         if !before.isLeaving {
-            host.logger.error("shard \(id) \(before.isStarting ? "cannot start" : "has ended"): \(failure.printable)")
+            host.logger.error(
+                "shard \(id) \(before.isStarting ? "cannot start" : "has ended"): \(failure.text.printable)")
         }
         _ = incarnation.noteFailure(TriremeError(.stopped, failure, cause: cause))
     }

@@ -1,6 +1,7 @@
 // The supervisor of a replica that has its process to itself. It runs on the main thread.
 import Glibc
 import Trireme
+import TriremeCore
 import TriremeRuntime
 import TriremeTerminal
 
@@ -40,5 +41,5 @@ struct SoleSupervisor: ReplicaSupervisor {
     }
 
     func goesOn() -> Bool { signals.goesOn() }
-    func ends(failure: String?) { Announcer.warn(announcer.manager.stopping()) }
+    func ends(failure: Sentence?) { Announcer.warn(announcer.manager.stopping()) }
 }

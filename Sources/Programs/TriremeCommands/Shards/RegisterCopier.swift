@@ -1,5 +1,6 @@
 // Fetches a cluster's registers from one of its hosts, for a backup.
 import TriremeControl
+import TriremeCore
 import TriremeEncryption
 import TriremeShards
 import TriremeTerminal
@@ -13,7 +14,7 @@ struct RegisterCopier {
         let answer: String
         do { answer = try host.ask(allowsStale ? "registers stale" : "registers") } catch {
             // That is how an earlier release refuses a request that it does not know.
-            guard MissingShard.isCause(of: error) else { throw CLIError("the registers cannot be read: \(error)") }
+            guard error.isCaused(by: .shardNotNamed) else { throw CLIError("the registers cannot be read: \(error)") }
             return nil
         }
         guard answer != "none" else { return nil }

@@ -2,6 +2,7 @@
 import ArgumentParser
 import Glibc
 import TriremeCLISupport
+import TriremeCore
 import TriremeShards
 import TriremeTerminal
 
@@ -167,7 +168,7 @@ struct MoveRun: ParsableArguments {
                 usleep(20_000)
                 hasStopped = try link.ask("moving \(ticket)").hasPrefix("1")
             }
-        } catch { hasStopped = "\(error)".hasSuffix(TriremeError.moveIsCancelled.message) }
+        } catch { hasStopped = error.isCaused(by: .moveCancelled) }
         if hasStopped {
             return CLIError(
                 "it was interrupted, the move has stopped, and each range is whole in one shard: run it again to go on")

@@ -3,6 +3,7 @@ import Glibc
 import Trireme
 import TriremeAdmin
 import TriremeControl
+import TriremeCore
 import TriremeShards
 import TriremeTerminal
 
@@ -20,7 +21,7 @@ struct StatusSource {
     func read() throws -> Reading {
         if let remote {
             do { return .replicas([try remote.page()]) } catch {
-                guard MissingShard.isCause(of: error) else { throw error }
+                guard error.isCaused(by: .shardNotNamed) else { throw error }
                 return .hosts([try remote.hostStatus()], isCluster: false)
             }
         }

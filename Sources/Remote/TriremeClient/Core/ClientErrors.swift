@@ -1,4 +1,5 @@
 // The errors that a remote client gives by itself.
+import TriremeCore
 
 extension TriremeError {
     static let clientIsFull: TriremeError = TriremeError(
@@ -17,5 +18,7 @@ extension TriremeError {
         .unsupportedVersion, "the replica runs a release that takes no holds from remote clients: upgrade all members")
     static let clientIsClosed: TriremeError = TriremeError(.stopped, "the client was closed: make a new one")
     static let sessionExpired: TriremeError = TriremeError(
-        .sessionEnded, "the client's session has expired, and renewsSession is off: make a new client")
+        .sessionEnded,
+        "the client's session has expired, and \(.swift("renewsSession is off", c: "TRIREME_ONE_SESSION is set")): make a new client"
+    )
 }

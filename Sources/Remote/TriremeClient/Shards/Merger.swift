@@ -119,7 +119,7 @@ final class Merger: Sendable {
         while !Task.isCancelled {
             var (news, failure) = ((entries: [FeedEntry<[UInt8]>](), passed: UInt64(0)), TriremeError?.none)
             do { news = try await source.next() } catch {
-                failure = TriremeError(error.code, "shard \(shard): \(error.message)", cause: error.cause)
+                failure = error.about("shard \(shard)")
             }
             let origin = news.entries.first?.position.justBefore ?? source.origin
             await withCheckedContinuation { task in

@@ -71,7 +71,5 @@ private struct RemoteLink: ShardLink {
     }
     func close(timeout: Duration) async { await cluster.close(timeout: timeout) }
 
-    private func named(_ error: TriremeError) -> TriremeError {
-        TriremeError(error.code, "shard \(shard): \(error.message)", cause: error.cause)
-    }
+    private func named(_ error: TriremeError) -> TriremeError { error.about("shard \(shard)") }
 }

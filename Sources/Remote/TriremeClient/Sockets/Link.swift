@@ -130,9 +130,9 @@ final class Link {
         case .plaintext:
             TriremeError(
                 .unauthenticated, "the port speaks no TLS: switch TLS off in the client, or set tls at the replica")
-        case .tls(let reason) where reason.contains("PSK"):
+        case .tls(let reason) where reason.kind == .noCommonKey:
             TriremeError(.unauthenticated, "the hosts hold no common secret: give both the same key file")
-        case .tls(let reason) where reason.contains("not yet valid") || reason.lowercased().contains("expired"):
+        case .tls(let reason) where reason.kind == .dates:
             TriremeError(
                 .unauthenticated,
                 "TLS has failed (\(reason)): check the clocks of both hosts, and the dates of the certificates")

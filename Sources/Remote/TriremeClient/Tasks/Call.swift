@@ -2,6 +2,7 @@
 import CTriremeMemory
 import Synchronization
 import TriremeClientProtocol
+import TriremeCore
 
 /// Whoever ends it first resumes the task: the outcome, a cancellation or a timeout.
 ///
@@ -96,7 +97,7 @@ import TriremeClientProtocol
         if isOver { waiter.resume() } else { thread.post(.call(self)) }
     }
 
-    @usableFromInline func cancel() { abandon("the task was cancelled", read: .notSubmitted) }
+    @usableFromInline func cancel() { abandon("\(.cancelled)", read: .notSubmitted) }
 
     /// Once it is over.
     @usableFromInline func withReply(_ body: (UnsafeRawBufferPointer) -> Void) throws(TriremeError) {
@@ -151,13 +152,16 @@ import TriremeClientProtocol
         }
     }
 
-    private func abandon(_ reason: String, read: TriremeError.Code) {
+    private func abandon(_ reason: Sentence, read: TriremeError.Code) {
         settle { isSubmitted in
-            if strength != nil { return .failure(TriremeError(read, "\(reason): the read had no effect")) }
+            if strength != nil {
+                return .failure(
+                    TriremeError(read, reason + ": the read had no effect", cause: AbandonedRead(reason: reason)))
+            }
             return .failure(
                 isSubmitted
-                    ? TriremeError(.outcomeUnknown, "\(reason): the command may have been executed, or may be later")
-                    : TriremeError(.notSubmitted, "\(reason): the command was not sent"))
+                    ? TriremeError(.outcomeUnknown, reason + ": the command may have been executed, or may be later")
+                    : TriremeError(.notSubmitted, reason + ": the command was not sent"))
         }?.resume()
     }
 

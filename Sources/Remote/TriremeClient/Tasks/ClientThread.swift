@@ -2,6 +2,7 @@
 import CTriremeMemory
 import Synchronization
 import TriremeClientProtocol
+import TriremeCore
 
 /// Tasks post jobs. All else belongs to the thread.
 @usableFromInline final class ClientThread: @unchecked Sendable {
@@ -99,7 +100,7 @@ import TriremeClientProtocol
         do {
             while try !client.connects(within: .milliseconds(50)) {
                 if isAbandoned.load(ordering: .relaxed) {
-                    return TriremeError(.stopped, "the task was cancelled while the client connected")
+                    return TriremeError(.stopped, "\(.cancelled) while the client connected")
                 }
                 if let timeout, .now - start >= timeout { return client.timedOut(after: timeout) }
             }

@@ -50,6 +50,9 @@ void trm_hmac_sha256(const void *_Nullable key, size_t key_bytes, const void *_N
 void trm_pbkdf2_sha256(const void *_Nullable password, size_t password_bytes, const void *_Nullable salt,
                        size_t salt_bytes, uint32_t rounds, void *hash);
 
+enum { TRM_SHA1_BYTES = 20 };
+/// Writes TRM_SHA1_BYTES.
+void trm_sha1(const void *_Nullable message, size_t bytes, void *hash);
 /// SHA-256 of two pieces, one after the other. Writes TRM_HASH_BYTES.
 void trm_sha256(const void *_Nullable first, size_t first_bytes, const void *_Nullable second, size_t second_bytes,
                 void *hash);

@@ -41,6 +41,9 @@ enum { TRM_TLS_CLOSED = -1, TRM_TLS_FAILED = -2 };
 /// These return the bytes moved, 0 while the peer has to send more, or one of the values above.
 int trm_tls_read(trm_tls *tls, void *to, int capacity);
 int trm_tls_write(trm_tls *tls, const void *from, int bytes);
+enum { TRM_TLS_OTHER, TRM_TLS_NO_COMMON_KEY, TRM_TLS_DATES, TRM_TLS_NO_ISSUER };
+/// Which of the values above a failed call had for its cause.
+int trm_tls_failure_kind(const trm_tls *tls);
 /// Why a call has failed. The text is never freed.
 const char *trm_tls_failure(const trm_tls *tls);
 

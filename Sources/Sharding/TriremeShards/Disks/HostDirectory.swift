@@ -2,6 +2,7 @@ import CTrireme
 import Glibc
 import Synchronization
 // The data directory of a host with shards. It decides which shard is formatted, which joins, and which starts as it is.
+import TriremeCore
 import TriremePlacement
 import TriremeStorage
 
@@ -76,8 +77,8 @@ package final class HostDirectory: Sendable {
         if let former = record.withLock({ $0[shard] }).map({ Self.directory(of: $0, in: path) }), Self.hasRun(former) {
             throw TriremeError(
                 .dataDirectory,
-                "its data is in \(former), and the cluster file leads to \(directory): list that disk in disks again, or move the directory; "
-                    + "if that disk is failing, delete the directory, and start once with --join"
+                "its data is in \(former), and the \(.clusterFile) leads to \(directory): list that disk in disks again, or move the directory; "
+                    + "if that disk is failing, delete the directory, and start once with \(.join)"
             )
         }
         guard !joins else { return .join }
@@ -95,7 +96,7 @@ package final class HostDirectory: Sendable {
             throw TriremeError(
                 .dataDirectory,
                 "data directory \(directory): it is empty, and this host has run before. If its disk is not mounted, mount it. If the disk "
-                    + "was lost, or the host is new to this shard, start it once with --join", cause: PassingCause())
+                    + "was lost, or the host is new to this shard, start it once with \(.join)", cause: PassingCause())
         }
         return .open
     }
@@ -107,7 +108,7 @@ package final class HostDirectory: Sendable {
         guard record.withLock({ $0[part.shard]?.stage }) != .started else {
             throw TriremeError(
                 .dataDirectory,
-                "data directory \(part.directory): it is empty, and the shard has run here: mount its disk, or start it once with --join",
+                "data directory \(part.directory): it is empty, and the shard has run here: mount its disk, or start it once with \(.join)",
                 cause: PassingCause()
             )
         }
@@ -186,7 +187,7 @@ package final class HostDirectory: Sendable {
         guard let record = HostRecord(text: text) else {
             throw TriremeError(
                 .dataDirectory,
-                "\(file(in: path)) is damaged: remove it, and start the host without --format"
+                "\(file(in: path)) is damaged: remove it, and start the host without \(.format)"
             )
         }
         return record
@@ -232,7 +233,7 @@ package final class HostDirectory: Sendable {
         guard hasRun(path) else { return }
         throw TriremeError(
             .dataDirectory,
-            "data directory \(path): it is that of one replica, and the cluster file has shards: name the host's directory, or an empty one"
+            "data directory \(path): it is that of one replica, and the \(.clusterFile) has shards: name the host's directory, or an empty one"
         )
     }
 
@@ -255,7 +256,7 @@ package final class HostDirectory: Sendable {
         guard record.entries.allSatisfy({ $0.stage == .listed }) else {
             throw TriremeError(
                 .wrongCluster,
-                "data directory \(path): it belongs to the cluster \(record.cluster), and the cluster file says \(cluster): name that cluster's "
+                "data directory \(path): it belongs to the cluster \(record.cluster), and the \(.clusterFile) says \(cluster): name that cluster's "
                     + "file, or another directory")
         }
         record = HostRecord(cluster: cluster, host: record.host)
@@ -272,7 +273,7 @@ package final class HostDirectory: Sendable {
             }
             throw TriremeError(
                 .invalidConfiguration,
-                "shard \(entry.shard) has run here in epoch \(entry.epoch), and the cluster file lists its members of epoch \(epoch) without this host: "
+                "shard \(entry.shard) has run here in epoch \(entry.epoch), and the \(.clusterFile) lists its members of epoch \(epoch) without this host: "
                     + "use the current file, or move \(directory) away if the shard has removed this host")
         }
     }
@@ -302,7 +303,7 @@ package final class HostDirectory: Sendable {
         guard record.entries.allSatisfy({ $0.stage == .listed }), !directories.values.contains(where: hasRun) else {
             throw TriremeError(
                 .dataDirectory,
-                "data directory \(path): this host is formatted already; start without --format, or with --join if it has lost a disk or "
+                "data directory \(path): this host is formatted already; start without \(.format), or with \(.join) if it has lost a disk or "
                     + "is new to a shard")
         }
         for shard in directories.keys { record[shard]?.stage = .founding }

@@ -1,6 +1,7 @@
 // Which shards one host runs, and with which directory, core and share of the host each does.
 import Logging
 import Synchronization
+import TriremeCore
 import TriremePlacement
 import TriremeRuntime
 
@@ -25,11 +26,15 @@ package struct HostPlan: Sendable {
 
         /// An error of this shard's start, for an operator who has several.
         package func explain(_ error: TriremeError) -> TriremeError {
-            let hint =
+            TriremeError(error.code, "shard \(shard): " + reason(for: error), cause: error.cause)
+        }
+        /// The same for a place that shows the shard's number already.
+        package func reason(for error: TriremeError) -> Sentence {
+            let hint: Sentence =
                 error.code == .wrongCluster
                 ? "; check the host's id, and that clusterID, the shard's id and its ranges are as they were when it was founded"
                 : ""
-            return TriremeError(error.code, "shard \(shard): \(error.message)\(hint)", cause: error.cause)
+            return error.sentence + hint
         }
     }
 
@@ -64,7 +69,9 @@ package struct HostPlan: Sendable {
         try whole.validate()
         guard !whole.shards.isEmpty else {
             throw TriremeError(
-                .invalidConfiguration, "the configuration has no shards: list some in shards, or start a Replica")
+                .invalidConfiguration,
+                "the configuration has no shards: list some in shards, \(.swift("or start a Replica", c: "or call trireme_open"))"
+            )
         }
         guard let own = whole.member(host) else {
             throw TriremeError(

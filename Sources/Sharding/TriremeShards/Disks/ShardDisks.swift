@@ -1,5 +1,6 @@
 import Glibc
 // Where a host keeps the directories of its shards.
+import TriremeCore
 import TriremePlacement
 
 package struct ShardDisks {
@@ -65,7 +66,7 @@ package struct ShardDisks {
             return TriremeError(
                 .dataDirectory,
                 "\(disk), which is to hold \(Self.name(shard)), is not a directory. If its disk is not mounted, mount it. "
-                    + "Otherwise make the directory, or correct disks in the cluster file", cause: PassingCause())
+                    + "Otherwise make the directory, or correct disks in the \(.clusterFile)", cause: PassingCause())
         }
         guard let paths = found[shard], paths.count > 1 else { return nil }
         return TriremeError(

@@ -2,6 +2,7 @@
 import CTrireme
 import Dispatch
 import Synchronization
+import TriremeCore
 import TriremeServer
 
 final class RegisterNode: @unchecked Sendable {
@@ -240,7 +241,7 @@ final class RegisterNode: @unchecked Sendable {
                     guard !handle.isCancelled else {
                         return caller.resume(
                             returning: .failure(
-                                TriremeError(.notSubmitted, "the task was cancelled: nothing was changed")))
+                                TriremeError(.notSubmitted, "\(.cancelled): nothing was changed")))
                     }
                     guard !isStopped else {
                         return caller.resume(

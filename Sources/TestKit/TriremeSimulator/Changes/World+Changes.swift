@@ -103,15 +103,15 @@ extension World {
     }
 
     /// Whether a replica has ended because the order has removed it.
-    func endsAsRemoved(_ node: Node, _ failure: String) -> Bool {
+    func endsAsRemoved(_ node: Node, _ failure: Sentence) -> Bool {
         guard node.place == .removed else {
             referee.demand(
-                failure != Advice.removed(node.replica),
+                failure.cause != .memberRemoved,
                 "replica \(node.replica) ends as if it was removed, and it is a member")
             return false
         }
-        guard failure == Advice.removed(node.replica) || failure == Advice.replaced(node.replica) else { return false }
-        trace.note(queue.now, node.replica.index, "exits: \(failure)")
+        guard failure.cause == .memberRemoved || failure.cause == .memberReplaced else { return false }
+        trace.note(queue.now, node.replica.index, "exits: \(failure.text)")
         situations.changes.removedExits += 1
         switchOff(node)
         return true

@@ -76,6 +76,8 @@ package final class DiskImage {
     package private(set) var wasToldOfFailure = false
     /// Told what became of the bytes of a file, for whoever keeps count of what is on the disks.
     package var changed: ((_ file: Int, _ range: Range<Int>) -> Void)?
+    /// Told of the bytes of each write to the log that the disk reports as done.
+    var stored: ((UnsafeRawBufferPointer) -> Void)?
     /// Ranges that writes of a dead process left unsettled.
     var unsettledRanges: [(file: Int, range: Range<Int>)] = []
     /// Frames whose last write is over, while memory is to flip.
@@ -225,6 +227,9 @@ package final class DiskImage {
                 store(operation, 0..<operation.length)
             }
             changed?(operation.file, operation.offset..<operation.offset + operation.length)
+            if result == operation.length, operation.file >= Self.index(.segment(0)) {
+                stored?(UnsafeRawBufferPointer(start: operation.copy, count: operation.length))
+            }
             if writtenFrames != nil { noteWritten(operation) }
             operation.copy!.deallocate()
         } else {

@@ -192,8 +192,11 @@ final class Callers {
         }
     }
 
-    func collect(from port: inout PortClient) {
-        port.collect { tag, outcome, position in take(outcome, at: position, tag: Int(tag)) }
+    func collect(from port: inout PortClient, steps: ProcessSteps?) {
+        port.collect { tag, outcome, position in
+            if case .executed = outcome { steps?.replied(inSlot: position.slot) }
+            take(outcome, at: position, tag: Int(tag))
+        }
     }
     private func take(_ outcome: CommandOutcome, at position: OrderPosition, tag: Int) {
         let request = requests[tag]

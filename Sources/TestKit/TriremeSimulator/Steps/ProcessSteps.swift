@@ -22,6 +22,8 @@ package final class ProcessSteps: CoreObserver {
     private var marks: VoteMarks = .none
     private var fastPath: (ballot: Ballot, from: UInt64) = (.none, 0)
     private var statusCounter: UInt64 = 0
+    /// The commands of a batch share one line.
+    private var lastReply: String = ""
 
     package init(of member: ReplicaID, setting: String, log: StepLog) {
         (name, self.member, self.setting, self.log) = (log.nameNextProcess(), member, setting, log)
@@ -38,6 +40,30 @@ package final class ProcessSteps: CoreObserver {
     }
     package func read(_ batch: BatchDescriptor) { found.append(text(batch)) }
     package func read(_ item: LogItem) { if let record = text(item) { found.append(record) } }
+
+    /// From now on each record that the disk completes gets a line. It comes from the disk's bytes, and not from the engine.
+    package func watch(_ image: DiskImage) {
+        image.stored = { [self] bytes in
+            var offset: Int = 0
+            while offset < bytes.count, let base = bytes.baseAddress?.advanced(by: offset) {
+                let header: RecordHeader? = RecordHeader(base)
+                if let header, header.kind == .batch { write("stored " + text(header.content)) }
+                if let header, header.kind == .items {
+                    for item in header.items(base) { if let record = text(item) { write("stored " + record) } }
+                }
+                offset += header?.recordBytes ?? Limits.pageBytes
+            }
+        }
+    }
+
+    /// A client of this process has got the reply to a command.
+    ///
+    /// - Parameter batch: the command's, if the client can tell.
+    package func replied(inSlot slot: UInt64, batch: BatchDescriptor? = nil) {
+        let line: String =
+            "reply \(slot)" + (batch.map { " \($0.lane) \($0.generation.rawValue) \($0.sequence)" } ?? "")
+        if exchange(&lastReply, with: line) != line { write(line) }
+    }
 
     package func repaired(_ batch: BatchDescriptor, core: borrowing ReplicaCore) {
         append(text(batch), at: core.appended)

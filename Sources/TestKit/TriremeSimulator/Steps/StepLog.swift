@@ -13,7 +13,7 @@ package final class StepLog {
 
     package init(cluster: Int, founding: Quorums, sink: @escaping (String) -> Void) {
         (self.cluster, self.founding, self.sink) = (cluster, founding, sink)
-        write("- cluster \(cluster) \(Self.text(founding))")
+        write("- cluster \(cluster) \(founding.members) \(Self.text(founding))")
     }
 
     func write(_ line: String) { sink(line) }

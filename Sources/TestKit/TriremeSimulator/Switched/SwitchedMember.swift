@@ -36,7 +36,7 @@ private final class EngineOnDevice<Device: StorageDevice & ~Copyable>: SwitchedE
     func turn(now: UInt64) -> UInt64 {
         let due = engine.turn(now: now, wallClock: 1 << 50 + now / 1_000)
         if let failure = engine.failure { preconditionFailure(failure.description) }
-        while let notice = engine.takeNotice() { notices.append(notice) }
+        while let notice = engine.takeNotice() { notices.append(notice.text) }
         return due
     }
 

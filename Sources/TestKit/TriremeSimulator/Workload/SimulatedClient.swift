@@ -85,12 +85,12 @@ final class SimulatedClient {
     }
 
     /// Takes the outcomes that have arrived.
-    func collect(_ standing: ReadBook.Standing) {
+    func collect(_ standing: ReadBook.Standing, steps: ProcessSteps?) {
         self.standing = standing
         guard port.port.hasReplies else { return }
         port.collect { tag, outcome, place in
             if tag & Self.readBit == 0 {
-                take(outcome, at: place, ofCommand: Int(tag))
+                take(outcome, at: place, ofCommand: Int(tag), steps: steps)
             } else {
                 take(outcome, at: place, ofRead: Int(tag & ~Self.readBit))
             }
@@ -111,13 +111,14 @@ final class SimulatedClient {
         }
         order.finished(read: id, seen: seen) { book.commands[$0].number }
     }
-    private func take(_ outcome: CommandOutcome, at place: OrderPosition, ofCommand id: Int) {
+    private func take(_ outcome: CommandOutcome, at place: OrderPosition, ofCommand id: Int, steps: ProcessSteps?) {
         switch outcome {
         case .executed(let bytes):
             guard let reply = CommandReply(bytes), ledger.items.indices.contains(reply.item) else {
                 return referee.report("replica \(replica) answers command \(id) with bytes that are not a reply")
             }
             let item = ledger.items[reply.item]
+            steps?.replied(inSlot: place.slot, batch: item.batch)
             if reply.item != answeredItem {
                 answeredItem = reply.item
                 answeredBatches += 1

@@ -35,6 +35,8 @@ package final class SimulatedClients {
     private var nextArrival: UInt64
     /// Whether new commands and reads come by themselves.
     var isOpen = true
+    /// Told of each reply.
+    var steps: ProcessSteps?
 
     init(
         replica: ReplicaID, incarnation: Int, workload: Workload, ledger: Ledger, reads: ReadBook, referee: Referee,
@@ -143,17 +145,17 @@ package final class SimulatedClients {
         // The agreed time may have changed within the turn, in either direction.
         for id in application?.takeAnsweredReads() ?? [] { reads.ran(id, clock: min(clock, standing.clock)) }
         clock = standing.clock
-        reader?.collect(standing)
+        reader?.collect(standing, steps: steps)
         if sealedCommands > sealed, clients.count > 1 { current = Int(random.below(UInt64(clients.count))) }
         sealed = sealedCommands
         for client in clients {
             let isQuick = isOpen && client.mayHaveCommandOutcomes && schedule?.isQuick() == true
             if isQuick { schedule?.submitOne(to: client) }
-            client.collect(standing)
+            client.collect(standing, steps: steps)
             if isQuick { interleave(client) }
             client.submit()
         }
-        for place in callerPorts.indices { callers?.collect(from: &callerPorts[place]) }
+        for place in callerPorts.indices { callers?.collect(from: &callerPorts[place], steps: steps) }
         let retryAt = callers?.waitingCount ?? 0 > 0 ? now + 2 * Callers.targetNanoseconds : .max
         if isOpen { return min(retryAt, nextArrival, schedule?.nextArrival ?? .max) }
         return min(retryAt, hasReadLast ? .max : schedule?.retryAt ?? .max)

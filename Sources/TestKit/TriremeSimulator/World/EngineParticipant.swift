@@ -43,6 +43,8 @@ package final class EngineParticipant: Participant {
         if let steps {
             steps.started(as: generation, core: engine.core)
             engine.show(to: steps)
+            steps.watch(birth.image)
+            clients.steps = steps
         }
         engine.start()
         birth.endpoint.wire.demand(
@@ -151,7 +153,7 @@ package final class EngineParticipant: Participant {
     package var damagedSegments: Int { Int(engine.counters.damagedSegments) }
     package var readmissions: Int { Int(engine.counters.readmissions) }
     package var durableSnapshots: Int { Int(engine.counters.snapshots + engine.counters.snapshotsInstalled) }
-    package var failure: String? { engine.failure?.description }
+    package var failure: Sentence? { engine.failure?.sentence }
     package var isOutdated: Bool { !engine.settings.core.knows.covers(engine.core.versions) }
     package var keepsLog: Bool { engine.log.device.isDurable }
     package var carriedSegments: Int { Int(engine.counters.carriedSegments) }

@@ -29,7 +29,7 @@ package protocol Participant: AnyObject {
     /// Snapshots of others that it has taken over.
     var installs: Int { get }
     /// Why it has ended, if it has.
-    var failure: String? { get }
+    var failure: Sentence? { get }
     /// What it would answer to a prepare now, if it has promised anything: the datagrams of its answer (PROTOCOL §4).
     func promiseAnswer() -> [[UInt8]]
     /// Whether its disk holds a lane up to a position of that very generation, or its durable snapshot reaches it.

@@ -77,10 +77,10 @@ extension World {
         crash(node, .process, restartAfter: 1_000_000)
     }
     /// The program has met what it does not know, and has ended or does not start: the operator starts a newer one.
-    func refusesVersions(_ node: Node, _ sentence: String) {
+    func refusesVersions(_ node: Node, _ sentence: Sentence) {
         situations.refusedVersions += 1
-        if sentence.hasSuffix(Versions.compressionRefusal) { situations.refusedBuilds += 1 }
+        if sentence.cause == .noCompression { situations.refusedBuilds += 1 }
         node.needsNewest = true
-        trace.note(queue.now, node.replica.index, "its release is too old: \(sentence)")
+        trace.note(queue.now, node.replica.index, "its release is too old: \(sentence.text)")
     }
 }

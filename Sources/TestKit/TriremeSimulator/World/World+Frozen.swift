@@ -78,8 +78,8 @@ extension World {
         situations.thawedTurns += 1
         observeOrder(process, participant)
         guard let failure = participant.failure else { return }
-        trace.note(queue.now, process.replica.index, "its thawed process ends: \(failure)")
-        if failure == Advice.replaced(process.replica) { situations.thawedEnds += 1 }
+        trace.note(queue.now, process.replica.index, "its thawed process ends: \(failure.text)")
+        if failure.cause == .memberReplaced { situations.thawedEnds += 1 }
         endFrozen(process.replica.index)
     }
 

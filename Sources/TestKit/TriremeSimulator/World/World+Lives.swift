@@ -136,10 +136,10 @@ extension World {
             return crash(node, .process, restartAfter: 1_000_000)
         }
         if endsAsRemoved(node, failure) { return }
-        if scenario.mix == .combined, failure == Advice.replaced(node.replica) { return rejoin(node) }
+        if scenario.mix == .combined, failure.cause == .memberReplaced { return rejoin(node) }
         let isExplained = node.image.hasFailed || node.image.flips > 0
         guard isExplained || node.isDamaged else {
-            referee.report("replica \(node.replica) ends itself: \(failure)")
+            referee.report("replica \(node.replica) ends itself: \(failure.text)")
             return
         }
         if node.image.hasFailed {
@@ -147,7 +147,7 @@ extension World {
         } else if node.image.flips > 0 {
             situations.endedByFlip += 1
         }
-        trace.note(queue.now, node.replica.index, "ends itself: \(failure)")
+        trace.note(queue.now, node.replica.index, "ends itself: \(failure.text)")
         crash(node, .process, restartAfter: isExplained ? downTime() : 1_000_000)
     }
 

@@ -1,4 +1,5 @@
 // What a failed `checkDeterminism` tells its test.
+import TriremeCore
 
 /// Two executions of the same commands have differed. The description shows the step, the difference and its likely cause.
 public struct DeterminismFailure: Error, CustomStringConvertible {
@@ -29,14 +30,15 @@ public struct DeterminismFailure: Error, CustomStringConvertible {
     /// The version of the state machine that was in force.
     public let version: Int
     /// The step, the difference, the variation and the likely cause.
-    public let description: String
+    public var description: String { sentence.text }
+    package let sentence: Sentence
 
     init(step: Int, shown: String, difference: String, variation: Variation, version: Int, namesVersion: Bool) {
         self.step = step
         self.variation = variation
         self.version = version
         let (how, cause) = variation.wording
-        description = """
+        sentence = """
             step \(step), \(shown): \(difference).
                 Found \(how)\(namesVersion ? ", under version \(version)" : "").
                 Likely cause: \(cause).
@@ -44,13 +46,17 @@ public struct DeterminismFailure: Error, CustomStringConvertible {
     }
 }
 
+extension DeterminismFailure: Explained {}
+
 extension DeterminismFailure.Variation {
-    fileprivate var wording: (how: String, cause: String) {
+    private static let hashTable: Phrase = Phrase("a Dictionary or a Set", c: "a hash table")
+
+    fileprivate var wording: (how: String, cause: Sentence) {
         switch self {
         case .repetition:
             (
                 "by executing the same commands again",
-                "the state machine reads a clock, a random generator, an address or a global variable, or it iterates over a Dictionary or a Set. "
+                "the state machine reads a clock, a random generator, an address or a global variable, or it iterates over \(Self.hashTable). "
                     + "Use the agreed time, and sort the keys"
             )
         case .batches:
@@ -66,7 +72,7 @@ extension DeterminismFailure.Variation {
         case .otherMember:
             (
                 "with commands that were submitted to another member",
-                "the state, a reply or an event depends on isOwn or isWanted, which differ between members"
+                "the state, a reply or an event depends on \(.swift("isOwn or isWanted, which differ", c: "wants_replies, which differs")) between members"
             )
         case .restore:
             (
@@ -81,12 +87,12 @@ extension DeterminismFailure.Variation {
         case .snapshotInPieces:
             (
                 "with snapshots that are written and restored in pieces",
-                "a later piece shows commands that came after beginSnapshot, or continueRestore mistakes an element that spans two pieces"
+                "a later piece shows commands that came after \(.swift("beginSnapshot, or continueRestore", c: "the first, or restore_piece")) mistakes an element that spans two pieces"
             )
         case .secondProcess:
             (
                 "in a second process",
-                "the state machine uses hashValue, Hasher or an address, or it iterates over a Dictionary or a Set. All of these differ "
+                "the state machine uses \(.swift("hashValue, Hasher", c: "a seeded hash")) or an address, or it iterates over \(Self.hashTable). All of these differ "
                     + "between processes"
             )
         }

@@ -2,6 +2,7 @@
 // A forked process would keep the hash seed and the addresses.
 import Glibc
 import Trireme
+import TriremeCore
 
 enum SecondProcess {
     /// Holds the first process's id and the descriptors of the order and the answers.
@@ -75,7 +76,8 @@ enum SecondProcess {
     static func refusal(_ what: String, output: String = "") -> TriremeError {
         TriremeError(
             .unavailable,
-            "checkDeterminism: the second process \(what). `inSecondProcess: false` leaves that check out."
+            "\(.notForC("checkDeterminism: "))the second process \(what). "
+                + "\(.swift("`inSecondProcess: false` leaves", c: "You can leave")) that check out."
                 + (output.isEmpty ? "" : " Its output ends with:\n\(output)"))
     }
 

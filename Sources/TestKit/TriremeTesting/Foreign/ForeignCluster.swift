@@ -15,7 +15,7 @@ package final class ForeignCluster: ForeignTest {
             .run(
                 reveal: { try $1($0) },
                 { (cluster: SimulatedCluster<AnyStateMachine>) in
-                    cluster.invariant("of the options") { machine.invariant($0) }
+                    cluster.invariant("") { machine.invariant($0) }
                     try body(ForeignCluster(cluster))
                 })
     }

@@ -21,7 +21,7 @@ final class Agreement {
         var digest: UInt64
     }
     private static let advice =
-        "The state machine is not deterministic, or its snapshot leaves something out: checkDeterminism tells which."
+        "The state machine is not deterministic, or its snapshot leaves something out: the check of determinism tells which."
 
     private let log: RunLog
     private let wording: Wording
@@ -60,7 +60,9 @@ final class Agreement {
         for invariant in invariants where invariant.slot <= wholeSlot {
             var detail = ""
             do { if try invariant.holds(state) { continue } } catch { detail = ": \(error)" }
-            return log.fail("the invariant \"\(invariant.name)\" is broken at member \(member) \(when())\(detail)")
+            return log.fail(
+                "the invariant \(invariant.name.isEmpty ? "" : "\"\(invariant.name)\" ")is broken at member \(member) \(when())\(detail)"
+            )
         }
     }
 

@@ -91,7 +91,12 @@ final class Callers {
     func serve(at id: Int) {
         guard let running = members[id] else { return }
         if running.port.outstanding > 0 {
-            running.port.collect { tag, outcome, position in take(outcome, at: position, tag: Int(tag)) }
+            running.port.collect { [steps = running.steps] tag, outcome, position in
+                if case .executed = outcome, case .command = copies[Int(tag)].0.kind {
+                    steps?.replied(inSlot: position.slot)
+                }
+                take(outcome, at: position, tag: Int(tag))
+            }
         }
         for caller in busy where caller.member == id { send(caller) }
     }

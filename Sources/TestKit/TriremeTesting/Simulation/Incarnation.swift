@@ -10,6 +10,7 @@ final class Incarnation {
 
     let host: CheckedHost
     let endpoint: Endpoint
+    let steps: ProcessSteps?
     /// All clients of this member share it.
     var port: PortClient
     private let gateway: ClientGateway
@@ -51,10 +52,12 @@ final class Incarnation {
         }
         self.port = PortClient(port: port, capacity: Self.outstandingCommands)
         (self.host, self.endpoint, self.gateway) = (host, endpoint, gateway)
+        self.steps = steps
         self.engine = engine
         if let steps {
             steps.started(as: generation, core: self.engine.core)
             self.engine.show(to: steps)
+            steps.watch(image)
         }
         self.engine.start()
     }
@@ -88,7 +91,7 @@ final class Incarnation {
     }
 
     /// Why it has ended, or why it cannot write a snapshot.
-    var failure: String? { engine.failure?.description ?? host.snapshotFailure }
+    var failure: Sentence? { engine.failure?.sentence ?? host.snapshotFailure.map { Sentence($0) } }
     var isSequencer: Bool { engine.core.election.role == .sequencer }
     var ballot: Ballot { engine.core.election.currentBallot }
     /// Whether it executes with the newest versions, and a typed service under a schema.

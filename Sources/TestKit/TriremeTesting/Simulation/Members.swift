@@ -214,7 +214,7 @@ final class Members {
     }
     private func observe(_ id: Int, _ running: Incarnation) {
         let member = members[id]
-        if let failure = running.failure { log.fail("member \(id) fails: \(failure)") }
+        if let failure = running.failure { log.fail("member \(id) fails: \(failure.text)") }
         if running.isSequencer, !member.wasSequencer { log.note("member \(id) becomes the sequencer") }
         if running.installedSnapshots != member.installedSnapshots {
             log.note("member \(id) installs another member's snapshot of slot \(running.snapshotSlot)")

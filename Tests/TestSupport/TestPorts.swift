@@ -3,7 +3,7 @@
 import Glibc
 import Synchronization
 
-enum TestPorts {
+package enum TestPorts {
     private static let base = claimBlock()
     /// The process keeps a block's lock until it ends. The blocks are below the ports that `trireme bench` chooses.
     private static func claimBlock() -> UInt16 {
@@ -20,22 +20,31 @@ enum TestPorts {
     }
     private static func clusters(in block: UInt16) -> [UInt16] { (0..<48).map { block + $0 * 20 } }
     private static let free = Mutex(clusters(in: base))
+    private static let hundreds: Mutex<[UInt16]> = Mutex([])
 
     /// Of a small cluster, until it gives them back. Those that have been free for longest come first.
-    static func take() -> UInt16 {
+    package static func take() -> UInt16 {
         free.withLock {
             // Nothing bounds how many tests run at once.
             if $0.isEmpty { $0 = clusters(in: claimBlock()) }
             return $0.removeFirst()
         }
     }
-    static func giveBack(_ port: UInt16) { free.withLock { $0.append(port) } }
+    package static func giveBack(_ port: UInt16) { free.withLock { $0.append(port) } }
+    /// The first of 100 ports in a row, until ``giveBackHundred(_:)``.
+    package static func takeHundred() -> UInt16 {
+        hundreds.withLock {
+            if $0.isEmpty, case let block = claimBlock() { $0 = (0..<12).map { block + $0 * 100 } }
+            return $0.removeFirst()
+        }
+    }
+    package static func giveBackHundred(_ port: UInt16) { hundreds.withLock { $0.append(port) } }
     /// Of one replica alone that is started again and again.
-    static func alone(_ number: Int) -> UInt16 { base + 960 + UInt16(number % 2) * 5 }
+    package static func alone(_ number: Int) -> UInt16 { base + 960 + UInt16(number % 2) * 5 }
     /// Of the three whose calls fail.
-    static var trio: UInt16 { base + 980 }
+    package static var trio: UInt16 { base + 980 }
     /// Of one cluster of up to four shards at a time, for UDP and for TCP.
-    static var shards: UInt16 { base + 1_000 }
+    package static var shards: UInt16 { base + 1_000 }
     /// Of the one on a file system in memory.
-    static var memory: UInt16 { base + 990 }
+    package static var memory: UInt16 { base + 990 }
 }

@@ -1,0 +1,2 @@
+// Every file here may wait for replicas, or take ports.
+@_exported import TestSupport
