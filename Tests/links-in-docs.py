@@ -88,7 +88,8 @@ def broken_links() -> Iterator[str]:
 def broken_mentions() -> Iterator[str]:
     """A mention may leave out the first folders of a page's path."""
     sections = {anchor.partition("-")[0] for anchor in anchors(PROTOCOL)}
-    for path in files():
+    # A release's header stays as it was.
+    for path in (path for path in files() if path != "Tests/Compatibility/C/trireme.h"):
         for number, line in enumerate(read(path).splitlines(), 1):
             for section in set(SECTION.findall(line)) - sections:
                 yield f"{path}:{number}: {PROTOCOL} has no section {section}"

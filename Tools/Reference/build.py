@@ -26,20 +26,24 @@ def run(*command: str | Path) -> str:
     return done.stdout
 
 
-def extract(names: list[str], folder: Path) -> None:
-    """Writes MODULE.symbols.json, and MODULE@OTHER.symbols.json for its extensions of another module's types."""
-    built = Path(run("Tools/swift", "build", "-c", "release", "--show-bin-path").strip())
-    target = json.loads(run("swiftc", "-print-target-info"))["target"]["triple"]
+def import_options() -> list[str | Path]:
+    """With these, a tool of the compiler finds all modules of the release build."""
+    built = (modules.ROOT / ".build/release").resolve()
     # A C module has a map of its own, or one that SwiftPM has written.
     maps = [
         *modules.ROOT.glob("Sources/**/module.modulemap"),
         *modules.ROOT.glob(".build/checkouts/*/Sources/*/include/module.modulemap"),
         *(path for path in built.glob("*.build/module.modulemap") if "umbrella" in path.read_text())]
-    flags = [word for path in maps for word in ("-Xcc", f"-fmodule-map-file={path}")]
+    return ["-I", built / "Modules", "-module-cache-path", built / "ModuleCache",
+            *(word for path in maps for word in ("-Xcc", f"-fmodule-map-file={path}"))]
+
+
+def extract(names: list[str], folder: Path) -> None:
+    """Writes MODULE.symbols.json, and MODULE@OTHER.symbols.json for its extensions of another module's types."""
+    target = json.loads(run("swiftc", "-print-target-info"))["target"]["triple"]
     for name in names:
-        run("swift", "symbolgraph-extract", "-module-name", name, "-target", target, "-I", built / "Modules", *flags,
-            "-module-cache-path", built / "ModuleCache", "-emit-extension-block-symbols", "-skip-synthesized-members",
-            "-output-dir", folder)
+        run("swift", "symbolgraph-extract", "-module-name", name, "-target", target, *import_options(), "-emit-extension-block-symbols",
+            "-skip-synthesized-members", "-output-dir", folder)
 
 
 def dissolve_extensions(graph: Graph) -> None:
