@@ -12,14 +12,13 @@ SEEDS ?= 200
 TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/compare/encryption Benchmarks/compare/remote Benchmarks/compare/paired.py Benchmarks/compare/instructions Benchmarks/compare/turns Benchmarks/compare/slowed.py Benchmarks/compare/counts Benchmarks/compare/curve Benchmarks/compare/compression $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
 TYPED_PYTHON += Tests/EndToEnd/pipeline.py Tests/EndToEnd/redis-cluster.py Tests/EndToEnd/greedy.py Tests/EndToEnd/redis-moves.py
 TYPED_PYTHON += Examples/Consortium/demo.py Tools/unicode-tables.py Tests/links-in-docs.py Tests/capabilities.py Tests/layers.py Tests/formats.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
-TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py namespaces.py follow.py pauses.py moves.py large_moves.py switched.py conditions.py troubles.py) Tests/EndToEnd/switch.py Tests/Chaos/shards.py Tests/Chaos/transfers.py
+TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py topology.py run namespaces.py follow.py pauses.py moves.py large_moves.py switched.py conditions.py troubles.py) Tests/EndToEnd/switch.py Tests/Chaos/shards.py Tests/Chaos/transfers.py
 TYPED_PYTHON += $(wildcard Benchmarks/peers/*.py Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py Tests/Proof/*.py Packaging/*.py)
-TYPED_PYTHON += Benchmarks/network/overload.py
+TYPED_PYTHON += Benchmarks/network/overload.py Tests/Mutants/compiles.py $(wildcard Tests/Compatibility/*.py)
 SHELL_SCRIPTS = $$(Tests/files -z | xargs -0 grep -lsE '^\#!.*bash') $$(Tests/files '*.sh')
-# Every suite, compiled by test-build with the same options as the product, so that nothing is compiled twice.
-SUITES := .build/release/triremePackageTests.xctest --testing-library swift-testing
 # Suites whose code runs in several threads.
 THREADED := TriremeTests\.|TriremeAdminTests|ByzantineReplicaTests|RespPortTests|LocalServerTests|TriremeTransportTests|TriremeBenchTests|RingDeviceTests
+THREADED_TARGETS := TriremeTests $(foreach name,Admin Bench Byzantine Service Storage Transport,Trireme$(name)Tests)
 # Suites that take seconds in a debug build.
 QUICK := TriremeWireTests|TriremeCLITests|TriremeTuningTests|TriremeBenchTests|TriremeRuntimeTests|TriremeTransportTests|Section|CodecTests|TranscriptTests
 CORPUS := Tests/TriremeSimulatorTests/Corpus.txt
@@ -28,7 +27,7 @@ CORPUS := Tests/TriremeSimulatorTests/Corpus.txt
 -include Benchmarks/peers/peers.mk
 -include Tuning/install.mk
 
-.PHONY: help setup test-setup build simulator bench test simulate search explore walks soak quick race-test memory-test example lint test-build unit-test threads-test embedding-test tuning-test end-to-end-test test-long chaos upgrade-test fuzz docs docs-check tables fresh-machine-test numa-test mutants mutants-check clean
+.PHONY: help setup test-setup build simulator bench test simulate search explore walks soak quick race-build race-test memory-build memory-test example lint test-build unit-test threads-test embedding-test tuning-test end-to-end-test test-long chaos upgrade-test fuzz docs docs-check tables fresh-machine-test numa-test mutants mutants-check clean
 
 help:
 	@sed -n '2,5s/^# *//p' Makefile
@@ -86,11 +85,10 @@ explore: simulator
 walks: simulator
 	$(BINARY) explore --seconds $(or $(SECONDS),600) --seed $(or $(SEED),1)
 
-# The long forms of tests, then new seeds on all cores for HOURS or SECONDS (600); those that fail are added to the corpus, which make test
+# The stages of `./run test --list soak`, then new seeds on all cores for HOURS or SECONDS (600); those that fail are added to the corpus, which make test
 # replays.
-soak: test-build
-	TRIREME_IO=threads $(SUITES) --filter ClusterFault
-	TRIREME_HUNT=1 TRIREME_CORE_SEEDS=5000 $(SUITES) --filter 'TriremeCoreTests.*Random|StateTests|FaultTests|AnnouncedModelTests|TransactionHistoryTests'
+soak: test-setup
+	@./run test-long --resume soak
 	$(BINARY) simulate --soak $(if $(HOURS),$$(awk 'BEGIN { print $(HOURS) * 3600 }'),$(or $(SECONDS),600)) --corpus $(CORPUS) $(ARGS)
 
 # After a change: the format of the changed files, and the tests of FILTER in a debug build. By default, the suites that need no long runs.
@@ -101,8 +99,9 @@ quick: setup
 # All at once, the slowed tests would run into their timeouts.
 FEW_AT_ONCE := SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH=6
 # A digest is so slow here that replicas compare one only every few minutes, and SwapsItsDictionary waits for that.
-race-test: test-setup
-	TRIREME_RACES=1 Tools/build "the suites" --build-tests --scratch-path .build_thread
+race-build: test-setup
+	TRIREME_RACES=1 TRIREME_TEST_TARGETS='$(if $(FILTER),,$(THREADED_TARGETS))' Tools/build "the suites" --product triremePackageTests --scratch-path .build_thread
+race-test: race-build
 	@for module in .build_thread/release/Trireme*.build; do grep -qs __tsan_func_entry $$module/*.o || echo "not checked for races: $$(basename $$module .build)"; done
 	$(FEW_AT_ONCE) TSAN_OPTIONS="allocator_may_return_null=1 suppressions=$(CURDIR)/Tests/thread-sanitizer.txt" \
 	  .build_thread/release/triremePackageTests.xctest --testing-library swift-testing --filter '$(or $(FILTER),$(THREADED))' --skip 'FaultTests|FirstCommandAtOnce|SwapsItsDictionary'
@@ -110,8 +109,9 @@ race-test: test-setup
 MODELS := ^Trireme(Core|Explorer|Simulator)Tests\.
 UNDER_ADDRESS = $(FEW_AT_ONCE) ASAN_OPTIONS=allocator_may_return_null=1:detect_leaks=0:suppressions=Tests/address-sanitizer.txt TRIREME_CORE_SEEDS=50 \
   .build_address/release/triremePackageTests.xctest --testing-library swift-testing $(if $(FILTER),,--skip 'everySite|StateTests|ExplorerTests|SeedsEndWell|seedsThatOnceFailed')
-memory-test: test-setup
-	Tools/build "the suites" --build-tests --sanitize address --scratch-path .build_address
+memory-build: test-setup
+	Tools/build "the suites" --product triremePackageTests --sanitize address --scratch-path .build_address
+memory-test: memory-build
 	$(UNDER_ADDRESS) --filter '$(or $(FILTER),^TriremeTests\.)'
 	$(if $(FILTER),,$(UNDER_ADDRESS) --filter '^TriremeAdminTests\.')
 	$(if $(FILTER),,$(UNDER_ADDRESS) --skip '^Trireme(Admin)?Tests\.|$(MODELS)')
@@ -174,7 +174,7 @@ lint: test-setup
 	pyflakes3 $(TYPED_PYTHON) Tests/EndToEnd/sites.py Tests/EndToEnd/consortium-links.py Tests/EndToEnd/register-client.py Tests/Chaos/changes.py Tests/Chaos/kept.py \
 	  Tests/EndToEnd/addresses.py Tests/Kernel/guest.py
 	mypy --strict --scripts-are-modules --cache-dir .build/mypy $(TYPED_PYTHON)
-	swift format lint --strict --recursive Package.swift Sources Tools Tests Examples Benchmarks
+	swift format lint --strict --parallel --recursive Package.swift Sources Tools $(filter-out Tests/Compatibility/,$(wildcard Tests/*/)) Examples Benchmarks
 	Tests/lint-rust
 	clang++ -std=c++20 -fsyntax-only -Wall -Wextra -Wconversion -Wshadow -Wpedantic -Werror -I Sources/Bindings/CTriremeAPI/include -I Clients/Cpp \
 	  Examples/Cpp/*.cpp Examples/OrderBook/Cpp/*.cpp $(filter-out %/warnings.cpp,$(wildcard Tests/Cpp/*.cpp)) Benchmarks/c/*.cpp
@@ -205,8 +205,9 @@ tables: simulator
 	{ sed '/^| /,$$d' docs/internals/delays.md; $(BINARY) simulate --delays; } >.build/table && cp .build/table docs/internals/delays.md
 	{ sed '/^| /,$$d' docs/internals/quorum-systems.md; $(BINARY) quorums --table; } >.build/table && cp .build/table docs/internals/quorum-systems.md
 
-# Each planted bug's text is still in the code.
+# Each planted bug's text is still in the code, and compiles.
 mutants-check: test-setup
+	@Tools/build "the products"
 	Tests/Mutants/run --check
 
 # Tests/Runner/stages.py has the stages: make test ARGS=--list, make test-long ARGS="fuzz mutants".

@@ -77,34 +77,28 @@ eventually() {
     done
 }
 
+export PIP_CONSTRAINT=$ROOT/Tests/requirements.txt
+
 # Whether VENV has the usual Redis libraries. It is made once, where PyPI can be reached, and later runs use it again. It reports the skip.
 VENV=$ROOT/.build/resp-clients
 has_resp_libraries() {
     local imports='import cachelib, django_redis, flask_caching, redis, valkey'
     {
         flock 9
-        "$VENV/bin/python" -c "$imports" 2>/dev/null || {
-            python3 -m venv --without-pip "$VENV" \
+        cmp -s "$PIP_CONSTRAINT" "$VENV/versions" || {
+            python3 -m venv --clear --without-pip "$VENV" \
                 && timeout 300 python3 -m pip --python "$VENV/bin/python" install -q --no-compile --retries 2 redis valkey Flask-Caching django-redis cachelib \
-                && "$VENV/bin/python" -c "$imports"
+                && "$VENV/bin/python" -c "$imports" && cp "$PIP_CONSTRAINT" "$VENV/versions"
         }
     } 9>"$VENV.lock" >"$WORK/venv.log" 2>&1 && return
     skip "the Redis client libraries" "PyPI"
     return 1
 }
 
-# use_older PROGRAM|COMMIT: sets OLDER to that program, or to the one that it builds from that commit.
+# use_older [PROGRAM|COMMIT]: sets OLDER to that program, or to the one of that commit. By default, to that of the last release.
 use_older() {
-    OLDER=$1
-    [ ! -x "$OLDER" ] || return 0
-    local source=$ROOT/.build_older/$1
-    if [ ! -d "$source" ]; then
-        mkdir -p "$source"
-        git -C "$ROOT" archive "$1" | tar -x -C "$source" || die "commit $1 is not here: git fetch --unshallow"
-    fi
-    say "builds $1: some minutes the first time"
-    (cd "$source" && "$ROOT/Tools/swift" build -c release --product trireme) >"$WORK/build.log" 2>&1 || die "commit $1 does not build"
-    OLDER=$source/.build/release/trireme
+    OLDER=${1:-}
+    [ -x "$OLDER" ] || OLDER=$("$ROOT/Tests/Compatibility/build-release" "$@") || die "the older program does not build"
 }
 
 source "$ROOT/Tests/EndToEnd/replicas.sh"
@@ -116,4 +110,9 @@ certificate() {
 }
 # says TEXT COMMAND...; refuses TEXT COMMAND...
 says() { "${@:2}" >said.log 2>&1 && grep -q -- "$1" said.log || die "${*:2}: no \"$1\" in $(cat said.log)"; }
-refuses() { ! "${@:2}" >said.log 2>&1 && grep -q -- "$1" said.log || die "${*:2}: no refusal with \"$1\" in $(cat said.log)"; }
+refuses() {
+    local status=0
+    "${@:2}" >said.log 2>&1 || status=$?
+    # From 124 on, a timeout or a signal has ended it.
+    ((status > 0 && status < 124)) && grep -q -- "$1" said.log || die "${*:2}: exit code $status, and no refusal with \"$1\" in $(cat said.log)"
+}

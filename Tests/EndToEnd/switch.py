@@ -59,7 +59,8 @@ def an_upgrade_works_under_loss() -> None:
         for host in cluster.members:
             load = Load(cluster, [(host + 1) % 3], depth=2)
             await_writes(load, 1)
-            assert cluster.total("receiptsSent") == cluster.total("droppedKind") == 0
+            assert cluster.total("droppedKind") == 0
+            assert cluster.status(host)["level"] >= 16 or cluster.total("receiptsSent") == 0
             cluster.stop(host, signal.SIGTERM)
             cluster.start(host)
             await_writes(load, 1)

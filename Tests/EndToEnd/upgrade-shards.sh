@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Under transfers, three hosts of the last release are upgraded one by one. They can go back while `level` holds them, found no directory while
+# Under transfers, three hosts of the last release without a directory are upgraded one by one. They can go back while `level` holds them, found no directory while
 # their files disagree, and then change their shards.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Three replicas of an older program are replaced one by one by today's, under load: one of them goes back and comes again, one was away for
 # a while. No acknowledged write may be missing, and the throughput may not stay below 80 % of what it was for longer than a second.
-# Sessions and large values are refused until all members have them, and work afterwards.
-#   Tests/EndToEnd/upgrade.sh [PROGRAM|COMMIT]: the older program, or the commit to build it from (44b896a4, the last release; f616a8f3, 91547c5 and 7623ed7 came before)
+# Sessions and large values work throughout. If the older program lacks them, they are refused until all members have them.
+#   Tests/EndToEnd/upgrade.sh [PROGRAM|COMMIT]: the older program, or the commit to build it from. By default, the last release
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-use_older "${1:-44b896a4}"
+use_older "$@"
 # Writes a second: few beside what a cluster can take, since all replicas share this machine's disk.
 RATE=${RATE:-2000}
 DIR=$WORK/cluster
@@ -31,14 +31,25 @@ cli() { timeout 20 redis-cli -p $((BASE_PORT + $1)) "${@:2}" 2>&1 || true; }
 set_large() { head -c "$2" /dev/zero | tr '\0' x | cli "$1" -x set large; } # set_large REPLICA BYTES
 # shellcheck disable=SC2053 # The second argument is a pattern.
 expect() { [[ $3 == $2 ]] || die "$1 was answered with \"$3\" instead of \"$2\""; } # expect WHAT PATTERN REPLY
-refuses_new_features() { # refuses_new_features REPLICA...
-    [ "$BASE" -lt 9 ] || return 0
-    for i in "$@"; do
-        expect "SESSION.OPEN at replica $i" "ERR not executed: *cluster version 9*" "$(cli "$i" session.open 60000)"
-        expect "a large SET at replica $i" "ERR not executed: *cluster version 9*" "$(set_large "$i" 200000)"
-    done
+refuses_sessions() { # refuses_sessions REPLICA
+    expect "SESSION.OPEN at replica $1" "ERR not executed: *cluster version 9*" "$(cli "$1" session.open 60000)"
+    expect "a large SET at replica $1" "ERR not executed: *cluster version 9*" "$(set_large "$1" 200000)"
     expect "EXISTS of the refused value" 0 "$(cli 2 exists large)"
-    say "sessions and large values are refused at replica $*"
+}
+# Replica 2 is upgraded last, so it shows that an older program understands what today's has written.
+shares_sessions() { # shares_sessions REPLICA
+    local session
+    session=$(cli "$1" session.open 60000)
+    expect "a session's command at replica $1" 1 "$(cli "$1" session.run "$session" 0 0 incr "$session")"
+    expect "its retry at replica 2" 1 "$(cli 2 session.run "$session" 0 0 incr "$session")"
+    expect "a large SET at replica $1" OK "$(set_large "$1" $((200000 + $1)))"
+    expect "its STRLEN at replica 2" $((200000 + $1)) "$(cli 2 strlen large)"
+}
+keeps_to_older_version() { # keeps_to_older_version REPLICA...
+    for i in "$@"; do
+        [ "$(counter "$i" level)" = "$BASE" ] || die "replica $i runs cluster version $(counter "$i" level), while a member offers only $BASE"
+        if [ "$BASE" -lt 9 ]; then refuses_sessions "$i"; else shares_sessions "$i"; fi
+    done
 }
 ask() {
     echo "$1" >&"${WRITES[1]}"
@@ -61,16 +72,14 @@ elapsed() { awk -v a="$MARK" -v b="$EPOCHREALTIME" 'BEGIN { printf "%.1f", b - a
 replace 0 "$TRIREME" cluster
 # The highest level that anybody offers.
 NEWEST=$("$TRIREME" status --json "$DIR/0" | grep -o '"level": [0-9]*' | tr -dc '0-9\n' | sort -n | tail -n 1)
-refuses_new_features 0
+keeps_to_older_version 0
 replace 0 "$OLDER" cluster
 say "replica 0 runs today's program, then the older one again"
 replace 0 "$TRIREME" cluster
 replace 1 "$TRIREME" cluster 4
-[ "$(level)" = "$BASE" ] || die "the level has risen beside an older program"
-refuses_new_features 0 1
+keeps_to_older_version 0 1
 replace 2 "$TRIREME" held
-[ "$(level)" = "$BASE" ] || die "the level has risen though replica 2 holds it back"
-refuses_new_features 0 1 2
+keeps_to_older_version 0 1 2
 "$TRIREME" status --ready "$DIR/0"
 replace 2 "$OLDER" cluster
 say "replica 2 holds the level back, and goes back to the older program"
@@ -100,9 +109,10 @@ say "sessions and large values work at every replica"
 stop 1
 content() { find "$DIR/1" -type f ! -name lock ! -name counters -print0 | sort -z | xargs -0 sha256sum; }
 before=$(content)
-"$OLDER" serve --config "$DIR/cluster.json" --replica 1 --data "$DIR/1" >"$WORK/refused.log" 2>&1 && die "the older program starts on newer data"
+cd "$WORK"
+refuses 'newer release' timeout 20 "$OLDER" serve --config "$DIR/cluster.json" --replica 1 --data "$DIR/1"
 [ "$(content)" = "$before" ] || die "the older program has changed the data that it refused"
-say "the older program refuses: $(grep -v '^ *$' "$WORK/refused.log" | tail -n 1)"
+say "the older program refuses: $(grep -v '^ *$' said.log | tail -n 1)"
 start 1 cluster
 eventually 60 ready 1 || die "replica 1 does not start again"
 expect "number 0 of the session after a restart" 1 "$(cli 1 session.run "$SESSION" 0 0 incr once)"

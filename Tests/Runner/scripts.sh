@@ -14,6 +14,10 @@ done
 ! agree "stateHash 3f 3f 3f" "1 ended 3" || die "a replica that has ended agrees"
 [ "$(take_ports && echo "$BASE_PORT")" != "$BASE_PORT" ] || die "two tests get the same ports"
 
+for ending in 'exit 0' 'exec timeout 0.1 sleep 9' 'kill -KILL $$'; do
+    ! (trap - EXIT && refuses no sh -c "echo no; $ending") 2>/dev/null || die "\"$ending\" passes for a refusal"
+done
+
 mkdir Tools
 cp "$ROOT"/Tools/{bench,build} Tools
 cp "$ROOT/run" .

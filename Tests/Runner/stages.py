@@ -1,4 +1,4 @@
-"""What `./run test` and `make test-long` run. Among stages of one load, long ones come first."""
+"""What `./run test`, `make test-long` and `make soak` run. Among stages of one load, long ones come first."""
 
 from stage import Load, Stage
 
@@ -23,8 +23,17 @@ def scripts(names: str, group: str, load: Load = Load.WAITS) -> list[Stage]:
     return [Stage(name, f"Tests/EndToEnd/{name}.sh", load, ("build",), group) for name in names.split()]
 
 
-def slow(name: str, command: str, *needs: str) -> Stage:
-    return Stage(name, command, Load.ALONE, needs, timeout_seconds=3 * HOUR)
+def slow(load: Load, name: str, command: str, *needs: str) -> Stage:
+    return Stage(name, command, load, needs, timeout_seconds=HOUR)
+
+
+def real(name: str, command: str, *needs: str) -> Stage:
+    """Real processes. One such stage runs at a time, while builds and seeds take the CPU time that it leaves."""
+    return Stage(name, command, Load.TIMED, ("build", *needs), "long-processes", HOUR)
+
+
+def soak(name: str, command: str, *needs: str) -> Stage:
+    return Stage(name, command, Load.ALONE, needs, "soak", 8 * HOUR)
 
 
 def engine_suites(folder: str, options: str, names: str, *needs: str, skip: str = SWEEPS) -> list[Stage]:
@@ -71,8 +80,12 @@ REGULAR: list[Stage] = [
     *scripts("chaos network switch daemons faults strangers sites cards", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
              "recover returning replacing shards moves comparing contained c-library operable container simulator consortium", "processes"),
+    *(Stage(f"released-{part}", f"Tests/Compatibility/run {part}", Load.WAITS, ("build",), "compatibility processes") for part in ("data", "names", "c")),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),
-    Stage("lint", "make lint mutants-check", Load.COMPUTES),
+    Stage("lint", "make lint", Load.COMPUTES),
+    Stage("mutants-check", "Tests/Mutants/run --check", Load.COMPUTES, ("build",)),
+    Stage("released-symbols", "python3 -B -m unittest discover -s Tests/Compatibility; Tests/Compatibility/symbols.py", Load.COMPUTES, ("build",),
+          "compatibility"),
     Stage("docs", "Tests/links-in-docs.py && Tests/names-in-docs.py && Tests/capabilities.py", Load.COMPUTES, ("build",)),
     Stage("bench-types", "Tests/small-bench-types", Load.COMPUTES, ("build",)),
     Stage("proof", f"Tests/Proof/prove.py; Tests/Proof/sentences.py; python3 -m unittest discover -s Tests/Proof; {FOLLOWED.format(seeds=2)}; "
@@ -80,42 +93,53 @@ REGULAR: list[Stage] = [
     Stage("seeds", ".build/release/trireme simulate --mix all --seed 201 --seeds 10", Load.COMPUTES, ("build",)),
 ]
 
+SIMULATE = ".build/release/trireme simulate"
+WALKS = ".build/release/trireme explore --steps --walks {walks} | Tests/Proof/accept.py"
+MUTANTS = "Tests/Mutants/run --folder .build_mutants"
+
 LONG: list[Stage] = [
-    slow("upgrade", "Tests/EndToEnd/upgrade.sh", "build"),
-    slow("older-upgrade", "Tests/EndToEnd/upgrade.sh 91547c5", "build"),
-    slow("lossy-upgrade", "Tests/EndToEnd/switch.sh 44b896a4", "build"),
-    slow("upgrade-shards", "Tests/EndToEnd/upgrade-shards.sh", "build"),
-    slow("registers", "Tests/EndToEnd/registers.sh; .build/release/trireme simulate --registers --seeds 2000", "build"),
-    slow("kept", "Tests/EndToEnd/kept.sh; Tests/Chaos/kept.py --seed 1", "build"),
-    slow("addresses", "Tests/EndToEnd/addresses.sh; Tests/Kernel/run 6.1 router", "build"),
-    slow("kernel", "Tests/Kernel/run", "build"),
-    slow("byzantine", "Tests/EndToEnd/consortium-links.sh; .build/release/trireme simulate --byzantine --seeds 100000", "build"),
-    slow("upgrade-directory", "Tests/EndToEnd/upgrade-directory.sh", "build"),
-    slow("filesystems", "Tests/EndToEnd/filesystems.sh", "build"),
-    slow("growing", "Tests/EndToEnd/growing.sh", "build"),
-    slow("directory", "Tests/EndToEnd/directory.sh", "build"),
-    slow("changes", "Tests/EndToEnd/changes.sh --seed 1; Tests/EndToEnd/operable.sh changing_shards", "build"),
-    slow("order-book", "Tests/EndToEnd/languages.sh kit book gevent", "build"),
-    slow("lost-shards", "Tests/EndToEnd/lost-shards.sh", "build"),
-    slow("advice", "Tests/EndToEnd/advice.sh", "build"),
-    slow("advice-hosts", "Tests/EndToEnd/advice-hosts.sh", "build"),
-    slow("budgets", "Tests/EndToEnd/budgets.sh", "build"),
-    slow("busy-poll", "Tests/EndToEnd/busy-poll.sh", "build"),
-    slow("counts", "make bench-check"),
-    slow("shim-checked", "make -j2 shim-test"),
-    slow("threads", f"TRIREME_IO=threads {SUITES} --filter '{WITH_IO}'", "build-suites"),
-    slow("sweeps", f"{SUITES} --filter '{SWEEPS}'", "build-suites"),
-    slow("more-seeds", "make simulate SEEDS=50"),
-    slow("proof-rules", "Tests/Proof/prove.py --rules; Tests/Proof/search.py readmission; Tests/Proof/search.py progress"),
-    slow("followed-seeds", FOLLOWED.format(seeds=1000), "build"),
-    slow("followed-walks", ".build/release/trireme explore --steps --walks 3000 | Tests/Proof/accept.py", "build"),
-    slow("refused-mutants", "Tests/Mutants/run --steps"),
-    slow("examples", "make embedding-test", "build"),
-    slow("small-bench", "Tests/EndToEnd/small-bench.sh"),
-    slow("reference", "make docs"),
-    slow("install", "make install-test"),
-    slow("races", "make race-test"),
-    slow("memory", "make memory-test"),
-    slow("fuzz", "Tests/Fuzz/run 60"),
-    slow("mutants", "Tests/Mutants/run --sample 20 --folder .build_mutants"),
+    slow(Load.COMPUTES, "build-older", "Tests/Compatibility/build-release"),
+    slow(Load.COMPUTES, "build-static", "make static"),
+    slow(Load.COMPUTES, "build-memory", "make memory-build"),
+    slow(Load.COMPUTES, "build-races", "make race-build"),
+    slow(Load.COMPUTES, "build-mutants", f"{MUTANTS} --build"),
+    slow(Load.COMPUTES, "build-fuzz", "Tests/Fuzz/run 1 none"),
+    real("upgrade", "Tests/EndToEnd/upgrade.sh", "build-older"),
+    real("lossy-upgrade", "Tests/EndToEnd/switch.sh upgrade", "build-older"),
+    real("released-programs", "for part in swift languages large-data archives; do Tests/Compatibility/run $part; done", "build-suites"),
+    real("registers", "Tests/EndToEnd/registers.sh"),
+    real("kept", "Tests/EndToEnd/kept.sh; Tests/Chaos/kept.py --seed 1"),
+    real("addresses", "Tests/EndToEnd/addresses.sh; Tests/Kernel/run 6.1 router"),
+    real("kernel", "Tests/Kernel/run"),
+    real("byzantine", "Tests/EndToEnd/consortium-links.sh"),
+    real("changes", "Tests/EndToEnd/changes.sh --seed 1; Tests/EndToEnd/operable.sh changing_shards"),
+    real("order-book", "Tests/EndToEnd/languages.sh kit book gevent"),
+    *(real(name, f"Tests/EndToEnd/{name}.sh") for name in "filesystems growing directory lost-shards advice advice-hosts budgets busy-poll".split()),
+    real("install", "make install-test", "build-static"),
+    real("examples", "make embedding-test"),
+    real("small-bench", "Tests/EndToEnd/small-bench.sh"),
+    slow(Load.COMPUTES, "sweeps", f"{SUITES} --filter '{SWEEPS}'", "build-suites"),
+    slow(Load.COMPUTES, "more-seeds", f"{SIMULATE} --mix all --seed 211 --seeds 20; {SIMULATE} --mix transfers --lists --seeds 200; "
+         f"{SIMULATE} --registers --seeds 500; {SIMULATE} --byzantine --seeds 5000", "build"),
+    slow(Load.COMPUTES, "proof-rules", "Tests/Proof/prove.py --rules; Tests/Proof/search.py readmission; Tests/Proof/search.py progress"),
+    slow(Load.COMPUTES, "followed", f"{FOLLOWED.format(seeds=15)}; {WALKS.format(walks=300)}", "build"),
+    slow(Load.COMPUTES, "refused-mutants", f"{MUTANTS} --steps", "build-mutants"),
+    slow(Load.COMPUTES, "reference", "make docs", "build-suites"),
+    slow(Load.ALONE, "counts", "make bench-check", "build"),
+    slow(Load.ALONE, "shim-checked", "make -j2 shim-test"),
+    slow(Load.ALONE, "threads", f"TRIREME_IO=threads {SUITES} --filter '{WITH_IO}'", "build-suites"),
+    slow(Load.ALONE, "races", "make race-test", "build-races"),
+    slow(Load.ALONE, "memory", "make memory-test", "build-memory"),
+    slow(Load.ALONE, "fuzz", "Tests/Fuzz/run 10", "build-fuzz"),
+    slow(Load.ALONE, "mutants", f"{MUTANTS} --sample 20", "build-mutants"),
+]
+
+SOAK: list[Stage] = [
+    soak("older-upgrades", "Tests/EndToEnd/upgrade.sh 91547c5; Tests/EndToEnd/upgrade.sh 44b896a4; Tests/EndToEnd/switch.sh upgrade 44b896a4", "build"),
+    soak("upgrade-shards", "Tests/EndToEnd/upgrade-shards.sh; Tests/EndToEnd/upgrade-directory.sh", "build"),
+    soak("long-forms", f"TRIREME_IO=threads {SUITES} --filter ClusterFault; TRIREME_HUNT=1 TRIREME_CORE_SEEDS=5000 {SUITES} "
+         "--filter 'TriremeCoreTests.*Random|StateTests|FaultTests|AnnouncedModelTests|TransactionHistoryTests'", "build-suites"),
+    soak("many-seeds", f"make simulate; {SIMULATE} --registers --seeds 2000; {SIMULATE} --byzantine --seeds 100000", "build"),
+    soak("many-followed", f"{FOLLOWED.format(seeds=1000)}; {WALKS.format(walks=3000)}", "build"),
+    soak("long-fuzz", "Tests/Fuzz/run 60"),
 ]

@@ -9,9 +9,10 @@ import unittest
 from pathlib import Path
 
 from main import report, select
+from passes import Passes
 from scheduler import has_room
 from stage import Load, Outcome, Stage, read_outcome
-from stages import ENGINE_ALONE, LONG, REGULAR
+from stages import ENGINE_ALONE, LONG, REGULAR, SOAK
 
 
 def run(*stages: Stage, allows_skips: bool = True) -> tuple[int, list[str]]:
@@ -25,6 +26,32 @@ class RunnerTests(unittest.TestCase):
         self.assertEqual((code, lines[-1]), (1, "1 passed, 1 failed, 1 skipped"))
         self.assertIn("    cause", lines)
         self.assertNotIn("noise", "".join(lines))
+
+    def test_a_run_resumes_only_on_the_same_clean_commit(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            tree, logs = Path(folder, "tree"), Path(folder)
+
+            def commit() -> None:
+                subprocess.run("git add . && git -c user.name=test -c user.email=test commit -qm test --allow-empty", shell=True, cwd=tree, check=True)
+
+            def started(last: str = "true") -> str:
+                commands = {"build": "true", "good": "true", "skips": "echo 'SKIPPED: a: b'", "last": last}
+                stages = [Stage(name, f"echo {name} >>{logs}/started; {command}", Load.ALONE, ("build",) * (name == "last")) for name, command in commands.items()]
+                (logs / "started").write_text("")
+                with contextlib.redirect_stdout(io.StringIO()):
+                    self.assertEqual(report(stages, logs, True, Passes(logs / "passes.json", tree), resumes=True), int(last == "false"))
+                return " ".join((logs / "started").read_text().split())
+
+            subprocess.run(["git", "init", "-q", tree], check=True)
+            commit()
+            self.assertEqual(started("false"), "build good skips last")
+            self.assertEqual(started(f"touch {tree}/edited"), "build skips last")
+            self.assertEqual(started(), "build good skips last")
+            (tree / "edited").unlink()
+            self.assertEqual(started(), "build skips last")
+            self.assertEqual(started(), "skips")
+            commit()
+            self.assertEqual(started(), "build good skips last")
 
     def test_a_stage_that_hangs_fails_even_if_it_ends_well(self) -> None:
         self.assertEqual(run(Stage("a", "trap 'exit 0' TERM; sleep 600 & wait", timeout_seconds=0.3))[0], 1)
@@ -70,13 +97,13 @@ class RunnerTests(unittest.TestCase):
             self.assertEqual(has_room(other, [Load.TIMED]), other is Load.COMPUTES)
 
     def test_each_stage_can_run_alone(self) -> None:
-        for stage in REGULAR + LONG:
-            chosen = select([stage.name], REGULAR + LONG)
+        for stage in REGULAR + LONG + SOAK:
+            chosen = select([stage.name], REGULAR + LONG + SOAK)
             self.assertEqual({need for each in chosen for need in each.needs}, {each.name for each in chosen[:-1]})
         self.assertRaises(ValueError, select, ["tpyo"], REGULAR)
 
     def test_every_script_has_a_stage(self) -> None:
-        commands = " ".join(stage.command for stage in REGULAR + LONG)
+        commands = " ".join(stage.command for stage in REGULAR + LONG + SOAK)
         scripts = [path.name for path in Path(__file__).parent.parent.glob("EndToEnd/*.sh") if os.access(path, os.X_OK)]
         self.assertTrue(scripts)
         self.assertEqual([name for name in scripts if f"/{name}" not in commands], [])
