@@ -110,7 +110,7 @@ stop 1
 content() { find "$DIR/1" -type f ! -name lock ! -name counters -print0 | sort -z | xargs -0 sha256sum; }
 before=$(content)
 cd "$WORK"
-refuses 'newer release' timeout 20 "$OLDER" serve --config "$DIR/cluster.json" --replica 1 --data "$DIR/1"
+refuses 'start the newer' timeout 20 "$OLDER" serve --config "$DIR/cluster.json" --replica 1 --data "$DIR/1"
 [ "$(content)" = "$before" ] || die "the older program has changed the data that it refused"
 say "the older program refuses: $(grep -v '^ *$' said.log | tail -n 1)"
 start 1 cluster
