@@ -43,4 +43,4 @@ def errors(mutated: dict[str, str]) -> Iterator[str]:
             done = subprocess.run(["swiftc", "-frontend", "-emit-sib", "-diagnostic-style", "llvm", "-module-name", module, *common, *files],
                                   capture_output=True, text=True)
             if done.returncode != 0:
-                yield done.stderr.replace(f"{folder}/", "")
+                yield done.stderr.replace(f"{folder}/", "") or f"the compiler ended with {done.returncode} on {module}"

@@ -129,6 +129,15 @@ import TriremeTerminal
         #expect(try parse(ClusterFileText.json(configuration).text) == configuration)
     }
 
+    @Test func aMembersOwnSettingsStayInTheOperatorsFileAndAreNotSent() throws {
+        let own = try parse(
+            Self.file(
+                "\"pinnedCPUs\": [3, 4]", "\"acceptsLossyRestore\": true", "\"skipsLostCommands\": true",
+                "\"feeds\": {\"eventBytes\": 4096}"))
+        #expect(try parse(ClusterFileText.whole(own).text) == own)
+        #expect(try parse(ClusterFileText.json(own).text) == parse(Self.file()))
+    }
+
     @Test func theNetworksSettingsAreReadBackAndChecked() throws {
         var usual = try parse(Self.file())
         for id in 0..<3 { usual.members[id].address = "fd00::\(id + 1)" }

@@ -84,6 +84,8 @@ public struct TriremeError: Error, Sendable, CustomStringConvertible {
     package var sentence: Sentence
     /// The error that caused this one, if any.
     public var cause: (any Error)?
+    /// What `about` has put before the message.
+    private var subject: String?
 
     /// Makes an error of your own, for a test double or a wrapper, say.
     public init(_ code: Code, _ message: String, cause: (any Error)? = nil) {
@@ -94,9 +96,12 @@ public struct TriremeError: Error, Sendable, CustomStringConvertible {
         (self.code, self.sentence, self.cause) = (code, sentence, cause)
     }
 
-    /// The same error with the shard or the file that it is about before its message.
+    /// The same error with the shard or the file that it is about before its message, unless it stands there already.
     package func about(_ subject: String) -> TriremeError {
-        TriremeError(code, Sentence(subject + ": ") + sentence, cause: cause)
+        guard subject != self.subject else { return self }
+        var named: TriremeError = self
+        (named.sentence, named.subject) = (Sentence(subject + ": ") + sentence, subject)
+        return named
     }
     package func worded(_ wording: Wording) -> TriremeError {
         TriremeError(code, sentence.worded(wording), cause: cause)

@@ -1,6 +1,7 @@
 // A change of the members as one line of the control protocol: VERB MEMBER VALUE FORCE [MORE], with "-" for what is absent.
 import CTrireme
 import TriremeControl
+import TriremeCore
 
 package struct ChangeWords: CustomStringConvertible {
     /// A member that was heard this recently may only be pausing.
@@ -53,7 +54,7 @@ package struct ChangeWords: CustomStringConvertible {
             if let quorums = try quorums(at: host) { return .quorums(quorums) }
         default: break
         }
-        throw ControlError("\"\(self)\" is not understood by this program")
+        throw ControlError(Cause.requestUnknown.refusal(after: "\"\(self)\" "))
     }
 
     /// A script that removes a member and adds another one may be run twice. The new machine has the number by then.

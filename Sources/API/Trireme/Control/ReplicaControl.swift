@@ -177,7 +177,7 @@ package final class ReplicaControl: @unchecked Sendable {
         case "hand-over": return "\(try handOver(to: words.count > 1 ? Int(words[1]) : nil, at: host))"
         default: break
         }
-        throw ControlError("\"\(words.joined(separator: " "))\" is not understood by this program")
+        throw ControlError(Cause.requestUnknown.refusal(after: "\"\(words.joined(separator: " "))\" "))
     }
 
     /// A path as one word of a request.

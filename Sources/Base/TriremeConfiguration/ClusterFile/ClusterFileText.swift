@@ -1,7 +1,29 @@
 // A configuration as the cluster file that `--config` reads.
 
 package enum ClusterFileText {
-    package static func json(_ configuration: Configuration) -> JSON {
+    /// The file that an operator has written, for a command that prints it with a change. It has every setting.
+    package static func whole(_ configuration: Configuration) -> JSON {
+        var all: [JSON.Member] = shared(configuration)
+        if case let feeds = configuration.feeds, feeds != Configuration.Feeds() {
+            let kept: JSON = .members([
+                "eventBytes": .integer(feeds.eventBytes), "commandBytes": .integer(feeds.commandBytes),
+                "holdBytes": .integer(feeds.holdBytes),
+            ])
+            all.append(.init(name: "feeds", value: kept))
+        }
+        if case .pinned(let reactor, let execution) = configuration.placement {
+            all.append(.init(name: "pinnedCPUs", value: .array(([reactor] + execution).map(JSON.integer))))
+        }
+        if configuration.acceptsLossyRestore { all.append(.init(name: "acceptsLossyRestore", value: .bool(true))) }
+        if configuration.skipsLostCommands { all.append(.init(name: "skipsLostCommands", value: .bool(true))) }
+        return .object(all)
+    }
+
+    /// The file that a replica gives to others. Its CPUs, and its consent to a loss, must not pass to a member that joins.
+    /// `feeds` is left out too, since a program of 0.8.0 would refuse the file.
+    package static func json(_ configuration: Configuration) -> JSON { .object(shared(configuration)) }
+
+    private static func shared(_ configuration: Configuration) -> [JSON.Member] {
         var members: [JSON] = []
         for member in configuration.members {
             var parts = [
@@ -108,7 +130,6 @@ package enum ClusterFileText {
             all.append(.init(name: "allowMemoryFileSystem", value: .bool(true)))
         }
         if configuration.strictReplies { all.append(.init(name: "strictReplies", value: .bool(true))) }
-        // A member's CPUs, and its consent to a loss, must not pass to the members that get this file.
         if configuration.placement == .unpinned { all.append(.init(name: "pinThreads", value: .bool(false))) }
         if configuration.isOperable { all.append(.init(name: "operable", value: .bool(true))) }
         if let keyFile = configuration.keyFile { all.append(.init(name: "keyFile", value: .string(keyFile))) }
@@ -127,7 +148,7 @@ package enum ClusterFileText {
             all.append(
                 .init(name: "removedShards", value: .array(configuration.removedShards.map { .string("\($0)") })))
         }
-        return .object(all)
+        return all
     }
 
     private static func json(_ quorums: Configuration.QuorumSystem?, _ founded: Configuration.Founding?, epoch: Int)
@@ -152,13 +173,6 @@ package enum ClusterFileText {
         }
         if configuration.maximumReplyBytes != usual.maximumReplyBytes {
             all.append(.init(name: "maximumReplyBytes", value: .integer(configuration.maximumReplyBytes)))
-        }
-        if case let feeds = configuration.feeds, feeds != usual.feeds {
-            let kept: JSON = .members([
-                "eventBytes": .integer(feeds.eventBytes), "commandBytes": .integer(feeds.commandBytes),
-                "holdBytes": .integer(feeds.holdBytes),
-            ])
-            all.append(.init(name: "feeds", value: kept))
         }
         guard sessions != usual.sessions else { return all }
         let limits: JSON = .members([

@@ -20,6 +20,8 @@ public enum Cause: UInt8, Sendable {
     /// A newer snapshot has taken the place of the one that was being sent.
     case snapshotReplaced
     case moveCancelled
+    /// The replica runs an earlier release, which lacks the request.
+    case requestUnknown
 
     /// The protocols of clients and commands carry a refusal as text, so these endings are part of them. Other releases send and expect them.
     private var ending: String? {
@@ -30,6 +32,7 @@ public enum Cause: UInt8, Sendable {
         case .snapshotReplaced:
             "the replica replaced its snapshot before it was sent, or its disk has lost some of it: use a faster link, or ask another replica"
         case .moveCancelled: "the move was cancelled"
+        case .requestUnknown: "is not understood by this program"
         }
     }
 
@@ -40,7 +43,7 @@ public enum Cause: UInt8, Sendable {
     }
 
     fileprivate init?(received text: String) {
-        let sent: [Cause] = [.shardRemoved, .shardNotNamed, .snapshotReplaced, .moveCancelled]
+        let sent: [Cause] = [.shardRemoved, .shardNotNamed, .snapshotReplaced, .moveCancelled, .requestUnknown]
         guard let cause = sent.first(where: { $0.ending.map(text.hasSuffix) == true }) else { return nil }
         self = cause
     }

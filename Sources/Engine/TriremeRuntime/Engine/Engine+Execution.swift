@@ -139,7 +139,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             return
         }
         note(
-            "schema: \(SchemaDesk.doubt), so it waits for another member's state; if all members say this, delete their \(.clusterFile)s schema and service, and start the first schema's program once; if the other program has taken a snapshot, restore a backup instead"
+            "schema: \(SchemaDesk.doubt), so it waits for another member's state; if all members say this, delete their files schema and service, and start the first schema's program once; if the other program has taken a snapshot, restore a backup instead"
         )
         _ = states.beginResync(
             among: others, stateBytes: log.snapshotDescription?.lengthBytes ?? 0, now: now, core: &core)

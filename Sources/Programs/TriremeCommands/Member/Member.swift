@@ -61,7 +61,7 @@ struct MemberFile: ParsableCommand {
         do {
             let configuration = try ClusterFile.parse(try replica.link().ask("file").utf8)
             Terminal.say(
-                ClusterFileText.json(try config.map { try merge(configuration, into: $0) } ?? configuration).text)
+                ClusterFileText.whole(try config.map { try merge(configuration, into: $0) } ?? configuration).text)
         } catch {
             throw fail("member file", error)
         }

@@ -148,7 +148,7 @@ struct RecoverCommand: ParsableCommand {
         // The new file may be in another folder than the old one.
         let configuration: Configuration = (required.founded == nil ? required : Self.founding(like: required))
             .withAbsolutePaths
-        Terminal.say("    printf '%s\\n' \(Self.quoted(ClusterFileText.json(configuration).line)) >new.json")
+        Terminal.say("    printf '%s\\n' \(Self.quoted(ClusterFileText.whole(configuration).line)) >new.json")
         Terminal.say("\nCopy both files to the members' hosts, and make every member before any of them starts:\n")
         for member in configuration.members {
             Terminal.say(

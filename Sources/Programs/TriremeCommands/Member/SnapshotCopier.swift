@@ -1,5 +1,6 @@
 // Has one running replica take a snapshot, and copies it.
 import Glibc
+import TriremeCore
 import TriremeStorage
 import TriremeTerminal
 
@@ -29,8 +30,14 @@ struct SnapshotCopier {
             _ = try wait(for: "snapshot-taken \(request)", at: replica, "waiting for the replica's snapshot")
             return .max
         }
-        return UInt64(
-            try wait(for: "snapshot-begun \(request)", at: replica, "waiting for the replica to begin its snapshot"))
+        do {
+            return UInt64(
+                try wait(for: "snapshot-begun \(request)", at: replica, "waiting for the replica to begin its snapshot")
+            )
+        } catch {
+            guard error.isCaused(by: .requestUnknown) else { throw error }
+            return nil
+        }
     }
 
     func copy(_ request: String, from replica: any ReplicaLink, to place: BackupPlace) throws -> BackupDescription {
@@ -63,9 +70,17 @@ struct SnapshotCopier {
         }
     }
     private func checkIsCurrent(_ replica: any ReplicaLink) throws {
-        guard !allowsStale else { return }
-        let barrier = try replica.ask("barrier")
+        guard !allowsStale, let barrier = try beginBarrier(replica) else { return }
         _ = try wait(
             for: "barrier-passed \(barrier)", at: replica, "waiting for a quorum, and for the replica to catch up")
+    }
+
+    /// `nil` where the replica runs an earlier release, which has no barrier. It has to be ready instead.
+    private func beginBarrier(_ replica: any ReplicaLink) throws -> String? {
+        do { return try replica.ask("barrier") } catch {
+            guard error.isCaused(by: .requestUnknown) else { throw error }
+            guard let report = try replica.page().report, report.readiness != .ready else { return nil }
+            throw CLIError("the replica is not ready: \(report.reason); ask another one, or add --allow-stale")
+        }
     }
 }

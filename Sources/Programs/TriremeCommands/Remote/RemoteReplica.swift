@@ -108,7 +108,9 @@ final class RemoteReplica: ReplicaLink {
         } catch {
             guard !Interruption.isPending else { throw CLIError("it was interrupted before the backup was whole") }
             // A transfer that has ended early explains the missing bytes.
-            if let outcome = call.outcome, let failure = try accepted(outcome).failure { throw CLIError(failure) }
+            if let outcome = call.outcome, let failure = try accepted(outcome).failure {
+                throw ControlError(Sentence(received: failure))
+            }
             throw error
         }
     }

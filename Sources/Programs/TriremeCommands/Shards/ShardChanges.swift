@@ -64,8 +64,8 @@ struct ShardAdd: ParsableCommand {
         if let obstacle = ServedLinks.obstacle(in: file) {
             throw CLIError("no range could move to the new shard, since \(obstacle)")
         }
-        guard let output, !dryRun else { return Terminal.say(ClusterFileText.json(file.withAbsolutePaths).text) }
-        try ClusterFileText.write(file.withAbsolutePaths, to: output)
+        guard let output, !dryRun else { return Terminal.say(ClusterFileText.whole(file.withAbsolutePaths).text) }
+        try ClusterFileText.write(file.withAbsolutePaths, to: output, as: ClusterFileText.whole)
         let shard = file.shards[file.shards.count - 1]
         Terminal.say(
             """
