@@ -135,7 +135,10 @@ import TriremeTerminal
                 "\"pinnedCPUs\": [3, 4]", "\"acceptsLossyRestore\": true", "\"skipsLostCommands\": true",
                 "\"feeds\": {\"eventBytes\": 4096}"))
         #expect(try parse(ClusterFileText.whole(own).text) == own)
-        #expect(try parse(ClusterFileText.json(own).text) == parse(Self.file()))
+        var usual = try parse(Self.file())
+        #expect(try parse(ClusterFileText.sent(own).text) == usual)
+        usual.feeds = own.feeds
+        #expect(try parse(ClusterFileText.json(own).text) == usual)
     }
 
     @Test func theNetworksSettingsAreReadBackAndChecked() throws {

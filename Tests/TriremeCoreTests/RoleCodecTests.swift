@@ -1,8 +1,8 @@
 // Members entries with roles, and messages with more lanes than founders: seeded values come back as they were, and garbage never traps.
 import Testing
+import TriremeCore
 
 @testable import CoreCluster
-import TriremeCore
 
 extension CoreRandom {
     fileprivate mutating func within(_ range: ClosedRange<Int>) -> Int {

@@ -85,10 +85,11 @@ struct Serve: ParsableCommand {
             if format { try member.configuration.checkFounds(host: member.id) }
             try host.check(member)
             var isStopped: Bool = false
-            member.configuration.awaitOwnName(of: member.id, tell: { Announcer.warn($0) }) {
+            func goesOn() -> Bool {
                 if case .end = signals.wait(milliseconds: 0) { isStopped = true }
                 return !isStopped
             }
+            member.configuration.awaitOwnName(of: member.id, tell: { Announcer.warn($0) }, goesOn: goesOn)
             if isStopped { return ServeOutput.flush(orExitWith: 0) }
             // Otherwise the replica would wait once more.
             if member.configuration.address(of: member.entry.address) == nil {

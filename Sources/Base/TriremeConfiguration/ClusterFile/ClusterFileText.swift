@@ -3,14 +3,7 @@
 package enum ClusterFileText {
     /// The file that an operator has written, for a command that prints it with a change. It has every setting.
     package static func whole(_ configuration: Configuration) -> JSON {
-        var all: [JSON.Member] = shared(configuration)
-        if case let feeds = configuration.feeds, feeds != Configuration.Feeds() {
-            let kept: JSON = .members([
-                "eventBytes": .integer(feeds.eventBytes), "commandBytes": .integer(feeds.commandBytes),
-                "holdBytes": .integer(feeds.holdBytes),
-            ])
-            all.append(.init(name: "feeds", value: kept))
-        }
+        var all: [JSON.Member] = lasting(configuration)
         if case .pinned(let reactor, let execution) = configuration.placement {
             all.append(.init(name: "pinnedCPUs", value: .array(([reactor] + execution).map(JSON.integer))))
         }
@@ -19,11 +12,15 @@ package enum ClusterFileText {
         return .object(all)
     }
 
-    /// The file that a replica gives to others. Its CPUs, and its consent to a loss, must not pass to a member that joins.
-    /// `feeds` is left out too, since a program of 0.8.0 would refuse the file.
-    package static func json(_ configuration: Configuration) -> JSON { .object(shared(configuration)) }
+    /// Without a member's CPUs and its consent to a loss, which must not pass to other members or to a later start.
+    package static func json(_ configuration: Configuration) -> JSON { .object(lasting(configuration)) }
 
-    private static func shared(_ configuration: Configuration) -> [JSON.Member] {
+    /// For another process. One of 0.8.0 would refuse `feeds`, which its Swift programs could already set in code.
+    package static func sent(_ configuration: Configuration) -> JSON {
+        .object(lasting(configuration).filter { $0.name != "feeds" })
+    }
+
+    private static func lasting(_ configuration: Configuration) -> [JSON.Member] {
         var members: [JSON] = []
         for member in configuration.members {
             var parts = [
@@ -173,6 +170,13 @@ package enum ClusterFileText {
         }
         if configuration.maximumReplyBytes != usual.maximumReplyBytes {
             all.append(.init(name: "maximumReplyBytes", value: .integer(configuration.maximumReplyBytes)))
+        }
+        if case let feeds = configuration.feeds, feeds != usual.feeds {
+            let kept: JSON = .members([
+                "eventBytes": .integer(feeds.eventBytes), "commandBytes": .integer(feeds.commandBytes),
+                "holdBytes": .integer(feeds.holdBytes),
+            ])
+            all.append(.init(name: "feeds", value: kept))
         }
         guard sessions != usual.sessions else { return all }
         let limits: JSON = .members([

@@ -108,7 +108,7 @@ package final class HostSite: AdminPages {
         case "/host.js": .script(PackageResources.host_js)
         case "/metrics": .metrics(metrics)
         case "/status": .json(JSON.object(status.json + [.init(name: "events", value: log.json)]).text + "\n")
-        case AdminProtocol.clusterFilePath: .json(ClusterFileText.json(shards.configurationInForce).text + "\n")
+        case AdminProtocol.clusterFilePath: .json(ClusterFileText.sent(shards.configurationInForce).text + "\n")
         case AdminProtocol.countersPath, "/cluster":
             .text(MissingShard.refusal(among: sites.map(\.shard), at: "this host") + "\n", status: 409)
         default: .asset(path)

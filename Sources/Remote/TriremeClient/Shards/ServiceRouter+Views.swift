@@ -1,4 +1,5 @@
 // Views that fold the states of several shards, each of which one site writes (docs/coding/home-shards.md).
+import TriremeCore
 
 /// What a view has found.
 public struct ShardView<Value> {
@@ -55,7 +56,7 @@ extension ServiceRouter {
                 reached[shard] = position
             } catch {
                 let named = error.naming(shard)
-                throw TriremeError(named.code, named.message + advice(shard), cause: named.cause)
+                throw TriremeError(named.code, named.sentence + Sentence(advice(shard)), cause: named.cause)
             }
         }
         return ShardView(value: value, positions: reached)

@@ -73,7 +73,7 @@ package final class HostControl: @unchecked Sendable {
         case "shards": return host.status?.line ?? ""
         case "directory": return host.steward.status?.summary.joined(separator: "\t") ?? ""
         case "keepers": return host.steward.base.keepers.report?.json.line ?? ""
-        case "file": return ClusterFileText.json(host.hosted.configurationInForce).line
+        case "file": return ClusterFileText.sent(host.hosted.configurationInForce).line
         case "ok-to-stop" where words.count == 2:
             let (other, keepers) = (Int(words[1]) ?? -1, host.steward.base.keepers)
             // The keepers may take seconds, in which a member may fail.

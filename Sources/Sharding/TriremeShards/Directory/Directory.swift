@@ -218,7 +218,7 @@ extension Directory: WireRepresentable {
             plain.members[place].clientAddresses = []
             comments += "\(Self.clientsMark)\(host.id) \(host.clientAddresses.joined(separator: " "))"
         }
-        return Representation(layout: ClusterFileText.json(plain).line + comments, records: records)
+        return Representation(layout: ClusterFileText.sent(plain).line + comments, records: records)
     }
     package init?(representation: Representation) {
         guard var layout = try? ClusterFile.parse(representation.layout.utf8) else { return nil }
