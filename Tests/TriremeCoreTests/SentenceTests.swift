@@ -28,6 +28,10 @@ import TriremeCore
             "shard 3 was removed from the cluster, and its keys are in other shards: send the request again"
         ),
         (.shardNotNamed, "this host has shards 0 and 1: name one with --shard"),
+        (
+            .snapshotReplaced,
+            "the replica replaced its snapshot before it was sent, or its disk has lost some of it: use a faster link, or ask another replica"
+        ),
         (.requestUnknown, "\"barrier\" is not understood by this program"),
         (.moveCancelled, "2 of 9 ranges have moved, and the next try goes on with the rest: the move was cancelled"),
     ]) func aCauseCrossesTheNetwork(cause: Cause, text: String) {

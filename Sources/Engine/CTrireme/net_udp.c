@@ -46,7 +46,7 @@ typedef struct place_text {
 static place_text describe(trm_address address, uint16_t port) {
     char host[TRM_ADDRESS_TEXT_BYTES];
     trm_address_format(address, host);
-    place_text all;
+    place_text all = {0};
     trm_say(all.text, sizeof all.text, trm_address_is_v6(address) ? "[%s]:%u" : "%s:%u", host, port);
     return all;
 }
