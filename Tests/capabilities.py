@@ -56,13 +56,11 @@ def unreachable_settings() -> Iterator[str]:
 
 
 def advice_for_swift() -> Iterator[str]:
-    """A message may name a Swift call only if the C library replaces that name."""
-    replaced = code("Sources/Bindings/TriremeCAPI/Arguments/Errors.swift")
+    """A message may name a Swift call only through a `Phrase`, which also has the words for C."""
     sources = code("Sources/API/Trireme/**/*.swift", "Sources/Engine/**/*.swift", "Sources/Remote/**/*.swift", "Sources/Sharding/**/*.swift")
     for text in re.findall(r'"(?:[^"\\\n]|\\.)*"', sources):
         for call in re.findall(r"(?<![\w(])(?:Replica|ReplicaAdmin|ShardHost)\.[a-z]\w*", text):
-            if not has(replaced, call):
-                yield f"a message advises {call}: give it a C name in Errors.swift"
+            yield f"a message advises {call}: use a Phrase of Phrase.swift in its place"
 
 
 if __name__ == "__main__":

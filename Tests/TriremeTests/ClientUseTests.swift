@@ -114,7 +114,8 @@ private func lonely() async throws -> (TestCluster, Replica) {
             return nil
         }
         try await eventually { isWaiting.load(ordering: .acquiring) }
-        try await eventually { try replica.counter("ownCommands") == 1 }
+        // The thread is then most likely asleep. The outcome is the same if it is not.
+        try await Task.sleep(for: .milliseconds(20))
         replica.stop()
         #expect(try await code == .outcomeUnknown)
     }
@@ -150,8 +151,8 @@ private func lonely() async throws -> (TestCluster, Replica) {
     @Test func aCancelledTaskLearnsThatTheOutcomeIsUnknown() async throws {
         let (cluster, replica) = try await lonely()
         defer { cluster.stop(0) }
-        let task = Task { await code { _ = try await replica.submit(command(1, 1)) } }
-        try await eventually { try replica.counter("ownCommands") == 1 }
+        // An immediate task runs until it waits, and by then the replica has its command.
+        let task = Task.immediate { await code { _ = try await replica.submit(command(1, 1)) } }
         task.cancel()
         #expect(await task.value == .outcomeUnknown)
     }
@@ -212,11 +213,9 @@ private func lonely() async throws -> (TestCluster, Replica) {
         try await cluster.start(0, format: true)
         let replica = cluster.replicas[0]!
         let large = [UInt8](repeating: 1, count: 10_000)
-        let patient = Task { try await replica.submit(command(5, 1)) }
-        try await eventually { try replica.counter("ownCommands") == 1 }
-        let impatient = (0..<100).map { _ in Task { await code { _ = try await replica.submit(large) } } }
+        let patient = Task.immediate { try await replica.submit(command(5, 1)) }
         // The window has room for a few of them.
-        try await eventually { try replica.counter("ownCommands") > 1 }
+        let impatient = (0..<100).map { _ in Task.immediate { await code { _ = try await replica.submit(large) } } }
         let last = Task.immediate { try await replica.submit(command(5, 1)) }
         for task in impatient { task.cancel() }
         var codes = Set<TriremeError.Code?>()

@@ -145,14 +145,11 @@ extension CommandOutcomes {
     @Test(arguments: [false, true]) func anAbandonedGroupSaysWhichCommandsHaveLeft(isCancelled: Bool) async throws {
         let cluster = TestCluster(durability: .memory)
         let replica = try await cluster.start(0, format: true, service: Notebook())
-        let task = Task {
+        let task = Task.immediate {
             await replica.submit(
                 contentsOf: repeatElement("a", count: 500), timeout: isCancelled ? nil : .milliseconds(200))
         }
-        if isCancelled {
-            try await eventually { try replica.raw.counter("ownCommands") > 0 }
-            task.cancel()
-        }
+        if isCancelled { task.cancel() }
         let codes = await task.value.codes
         let left = codes.prefix { $0 == .outcomeUnknown }.count
         #expect(left < 500 && Array(codes[left...]) == Array(repeating: .notSubmitted, count: 500 - left))
@@ -164,10 +161,9 @@ extension CommandOutcomes {
         let cluster = TestCluster(durability: .memory)
         try await cluster.start(0, format: true, Misbehaving())
         let (replica, all) = (cluster.replicas[0]!, commands(0..<500))
-        async let outcomes = replica.submit(contentsOf: all)
-        try await eventually { try replica.counter("ownCommands") > 0 }
+        let task = Task.immediate { await replica.submit(contentsOf: all) }
         replica.stop()
-        let codes = await outcomes.codes
+        let codes = await task.value.codes
         #expect(codes.count == 500 && Set(codes.drop { $0 == .outcomeUnknown }) == [.stopped])
         #expect(await replica.submit(contentsOf: [[1]]).codes == [.stopped])
     }

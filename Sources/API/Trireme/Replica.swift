@@ -87,10 +87,11 @@ public final class Replica: Sendable {
         logger: Logger = Logger(label: "trireme"), onFailure: (@Sendable (TriremeError) async -> Void)? = nil
     ) async throws(TriremeError) {
         if let role = configuration.member(id)?.role, role != .witness {
+            let advice: Sentence = "add a witness with \(.memberAdd), and pass what \(.memberFilePrints)"
             throw TriremeError(
                 .invalidConfiguration,
-                "member \(id) is a \(role.rawValue) in the configuration, and needs a state machine: pass one, or add a witness with "
-                    + "Replica.addMember and pass that replica's configurationInForce")
+                "member \(id) is a \(role.rawValue) in the configuration, and needs a state machine: pass one, or "
+                    + advice.worded(.swift))
         }
         try await self.init(
             configuration, id: id, dataDirectory: dataDirectory, format: false, joins: joins,
