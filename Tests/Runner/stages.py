@@ -8,6 +8,7 @@ SUITES = ".build/release/triremePackageTests.xctest --testing-library swift-test
 FEW_AT_ONCE = "SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH=8"
 MODELS = r"^Trireme(Core|Explorer|Simulator)Tests\."
 ENGINE_PARTS = r"^Trireme(Runtime|Storage|Transport)Tests\."
+HOSTS = "TriremeTests.ShardHostTests"
 ENGINE_TARGETS = "Core Simulator Runtime Storage Transport"
 SMALL = "--traits Bench --scratch-path .build/bench"
 # Many fixed seeds of one mix. The regular stages keep the seeds that once failed, and ten of each mix.
@@ -74,8 +75,11 @@ REGULAR: list[Stage] = [
     Stage("harness", "python3 -B -m unittest discover -s Tests/Runner; Tests/Runner/scripts.sh"),
     *scripts("cluster reads bench", "processes", Load.TIMED),
     *scripts("switched-off paths encryption ending", "networks", Load.TIMED),
+    # These run one at a time, and mostly wait.
+    Stage("shard-changes", f"{SUITES} --filter {HOSTS}/Changes/", Load.WAITS, ("build-suites",), "suites"),
+    Stage("shard-hosts", f"{SUITES} --filter {HOSTS} --skip {HOSTS}/Changes/", Load.WAITS, ("build-suites",), "suites"),
     # All tests of a process share a few threads. Beside anything that computes, their tasks would wait until their timeouts.
-    Stage("replicas", rf"{FEW_AT_ONCE} {SUITES} --filter '^TriremeTests\.'", Load.ALONE, ("build-suites",), "suites"),
+    Stage("replicas", rf"{FEW_AT_ONCE} {SUITES} --filter '^TriremeTests\.' --skip {HOSTS}", Load.ALONE, ("build-suites",), "suites"),
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{ENGINE_PARTS}|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
     *scripts("chaos network switch daemons faults strangers sites cards", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
