@@ -64,5 +64,5 @@ class AccessTests(unittest.TestCase):
             self.assertIn("TLS", str(error))
 
     def test_a_missing_file(self) -> None:
-        for error in self.refused(tls=TLS(authority="none.pem")):
-            self.assertIn("none.pem", str(error))
+        for error in self.refused(tls=TLS(authority="silence_timeout_ms.pem")):
+            self.assertIn("silence_timeout_ms.pem", str(error))

@@ -88,7 +88,7 @@ class Values(unittest.TestCase):
 @unittest.skipUnless(MOVE, "the cluster has no shards")
 class Shards(unittest.TestCase):
     def test_a_client_without_keys_is_told_how(self) -> None:
-        with self.assertRaisesRegex(trireme.Error, "set by_key in trireme.Settings"):
+        with self.assertRaisesRegex(trireme.Error, "by_key in Python"):
             trireme.Client(SETTINGS.addresses if isinstance(SETTINGS.addresses, str) else "")
         with trireme.Service(SETTINGS) as service, self.assertRaisesRegex(trireme.Refused, "pass key="):
             service.submit("nothing")

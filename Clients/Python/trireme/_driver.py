@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 from . import _library
 from ._cursors import add_cursors
-from ._errors import Code, Error, OutcomeUnknown, Refused, Trimmed, in_python_words
+from ._errors import Code, Error, OutcomeUnknown, Refused, Trimmed
 from ._handle import POLL_CAPACITY, Handle
 from ._library import COMMAND, QUERY
 from ._positions import NO_POSITION, feed_position
@@ -242,7 +242,7 @@ class Driver:
 
 
 def _error(kind: int, code: int, sentence: bytes, position: bytes) -> Error:
-    message = in_python_words(sentence.decode(errors="replace"))
+    message = sentence.decode(errors="replace")
     if code == Code.TRIMMED and position != NO_POSITION:
         return Trimmed(Code.TRIMMED, message, feed_position(position))
     return (Refused if kind == _library.REFUSED else OutcomeUnknown)(Code(code), message)

@@ -92,19 +92,3 @@ class BatchError(Error):
 
     def __repr__(self) -> str:
         return f"BatchError({self.code!r}, {self.message!r})"
-
-
-_PHRASES = {
-    "TRIREME_ONE_SESSION is set": "renews_session is False",
-    "silence_timeout_ms": "silence_timeout",
-    "use RemoteShards in Swift, or TRIREME_BY_KEY in C": "set by_key in trireme.Settings",
-    "connect with the flag TRIREME_BY_KEY, or call trireme_attach_host": "set by_key in trireme.Settings",
-    "call trireme_submit_by_key or trireme_read_by_key": "pass key=",
-}
-
-
-def in_python_words(message: str) -> str:
-    """The library's sentences name its C settings."""
-    for in_c, in_python in _PHRASES.items():
-        message = message.replace(in_c, in_python)
-    return message

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import cast
 
 from . import _library
-from ._errors import Code, Error, Refused, in_python_words
+from ._errors import Code, Error, Refused
 from ._library import COMPLETION, CError, ConnectOptions
 from ._settings import TLS, Settings, seconds
 
@@ -83,7 +83,7 @@ class Handle:
         self._check(self._c.trireme_connect(ctypes.byref(options), 0, ctypes.byref(self._client), self._error_pointer))
 
     def _message(self) -> str:
-        return in_python_words(self._error.message.decode(errors="replace"))
+        return self._error.message.decode(errors="replace")
 
     def _refusal(self, code: int) -> Refused | None:
         return Refused(Code(code), self._message()) if code else None

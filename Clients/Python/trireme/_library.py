@@ -9,7 +9,7 @@ import sys
 from collections.abc import Callable
 from ctypes import c_char_p, c_int32, c_size_t, c_uint32, c_uint64, c_void_p
 
-from ._errors import Code, Error, in_python_words
+from ._errors import Code, Error
 
 NAME = "libtrireme.so.1"
 TLS, ONE_SESSION, BY_KEY, FAIL_FAST = 1, 2, 4, 8
@@ -125,7 +125,7 @@ def address_of(data: bytes) -> int:
 def check(call: Callable[..., int], *arguments: object) -> None:
     error = CError(size=ctypes.sizeof(CError))
     if code := call(*arguments, ctypes.byref(error)):
-        raise Error(Code(code), in_python_words(error.message.decode(errors="replace")))
+        raise Error(Code(code), error.message.decode(errors="replace"))
 
 
 def filled(call: Callable[..., int], *arguments: object, capacity: int = 1024) -> bytes:

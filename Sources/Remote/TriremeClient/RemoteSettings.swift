@@ -88,7 +88,8 @@ public struct RemoteSettings: Sendable {
         try require((1...65_536).contains(outstanding), "outstanding is \(outstanding); it must be 1 to 65536")
         try require(
             silenceTimeout >= .milliseconds(250),
-            "\(.swift("silenceTimeout is", c: "silence_timeout_ms is")) \(silenceTimeout); it must be 250 ms or more")
+            "\(.swift("silenceTimeout is", c: "silence_timeout_ms (silence_timeout in Python) is")) \(silenceTimeout); it must be 250 ms or more"
+        )
         try require(timeout ?? .seconds(1) > .zero, "timeout is \(timeout ?? .zero); it must be above 0")
         try require(
             user == nil || secret != nil,

@@ -76,6 +76,6 @@ struct Signpost {
 extension TriremeError {
     fileprivate static let needsRouter: TriremeError = TriremeError(
         .invalidConfiguration,
-        "this cluster has shards, and the client does not route by key: use RemoteShards in Swift, or TRIREME_BY_KEY in C"
+        "this cluster has shards, and the client does not route by key: use RemoteShards in Swift, or TRIREME_BY_KEY in C (by_key in Python)"
     )
 }

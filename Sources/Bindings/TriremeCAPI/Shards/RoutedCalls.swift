@@ -13,7 +13,9 @@ extension ClientEnd {
 
 extension TriremeError {
     static var notRouting: TriremeError {
-        .argument("the client does not route by key: connect with the flag TRIREME_BY_KEY, or call trireme_attach_host")
+        .argument(
+            "the client does not route by key: connect with the flag TRIREME_BY_KEY (by_key in Python), or call trireme_attach_host"
+        )
     }
 }
 

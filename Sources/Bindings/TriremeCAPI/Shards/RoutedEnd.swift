@@ -172,7 +172,7 @@ final class RoutedEnd: ClientEnd {
         let place = ends.map.place(ofRange: 0)
         guard ends.map.shards.count == 1 || ends.map.shards[place].ranges.first?.count == KeyRange.count else {
             throw .argument(
-                "the cluster has \(ends.map.shards.count) shards, so each request needs a key: call trireme_submit_by_key or trireme_read_by_key"
+                "the cluster has \(ends.map.shards.count) shards, so each request needs a key: call trireme_submit_by_key or trireme_read_by_key, or pass key= in Python"
             )
         }
         return try noting { () throws(TriremeError) in try body(end(at: place, of: ends)) }

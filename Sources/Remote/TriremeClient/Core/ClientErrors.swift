@@ -19,6 +19,6 @@ extension TriremeError {
     static let clientIsClosed: TriremeError = TriremeError(.stopped, "the client was closed: make a new one")
     static let sessionExpired: TriremeError = TriremeError(
         .sessionEnded,
-        "the client's session has expired, and \(.swift("renewsSession is off", c: "TRIREME_ONE_SESSION is set")): make a new client"
+        "the client's session has expired, and \(.swift("renewsSession is off", c: "TRIREME_ONE_SESSION is set (renews_session is False in Python)")): make a new client"
     )
 }
