@@ -74,3 +74,25 @@ refused() { [ "$("$TRIREME" status --json old/new-0 | sed -n 's/^ *"droppedClust
 eventually 30 refused || die "the new cluster takes an old member's datagrams"
 ! "$TRIREME" status --ready found-again >/dev/null || die "an old member is ready beside the new cluster"
 say "recover: an old member stays a stranger"
+
+# A cluster with users and without TLS has got a learner. The operator recovers in a folder that does not last.
+mkdir -p small/away
+cd small
+"$TRIREME" user add users alice --permission administer >alice.secret 2>user.log
+echo "{\"clusterID\": \"$ID\", \"interface\": \"lo\", \"dissemination\": \"unicast\", \"group\": {\"port\": $((GROUP + 100))},
+    \"log\": {\"segmentMebibytes\": 4, \"segments\": 8}, \"allowSingleCopy\": true, \"usersFile\": \"users\", \"feeds\": {\"commandBytes\": 65536},
+    \"members\": [{\"id\": 0, \"address\": \"127.0.0.1\", \"adminAddress\": \"127.0.0.1:$((BASE_PORT + 10))\"}]}" >first.json
+is_ready() { "$TRIREME" status --ready "$1" >/dev/null 2>&1; }
+launch 3 voter.log "$TRIREME" serve --config first.json --replica 0 --data voter --format
+eventually 60 is_ready voter || die "the small cluster does not start"
+says 'trireme member file' "$TRIREME" member add --data voter --address 127.0.0.1 --role learner --force
+"$TRIREME" member file --data voter >cluster.json
+launch 4 learner.log "$TRIREME" serve --data learner --replica 1 --config cluster.json --join
+eventually 60 is_ready learner || die "the learner cannot join as member add says"
+kill -TERM "${PIDS[3]}" "${PIDS[4]}"
+wait "${PIDS[3]}" "${PIDS[4]}" || true
+cd away
+says 'makes each learner a voter' "$TRIREME" recover rescue --from ../voter --config ../cluster.json --accept-loss
+grep -q '"commandBytes": *65536' said.log || die "feeds is lost on the way: $(cat said.log)"
+says "\"$(dirname "$(pwd -P)")/users\"" "$TRIREME" recover again --from ../voter --config ../first.json --accept-loss
+say "recover: it says which roles change, and keeps the settings and the paths"

@@ -136,9 +136,11 @@ import TriremeTerminal
                 "\"feeds\": {\"eventBytes\": 4096}"))
         #expect(try parse(ClusterFileText.whole(own).text) == own)
         var usual = try parse(Self.file())
-        #expect(try parse(ClusterFileText.sent(own).text) == usual)
         usual.feeds = own.feeds
-        #expect(try parse(ClusterFileText.json(own).text) == usual)
+        #expect(try parse(ClusterFileText.sent(own).text) == usual)
+        usual.isOperable = true
+        #expect(try parse(ClusterFileText.json(usual).text) == usual)
+        #expect(try parse(ClusterFileText.sent(usual).text).feeds == Configuration.Feeds())
     }
 
     @Test func theNetworksSettingsAreReadBackAndChecked() throws {

@@ -67,6 +67,6 @@ extension RespError {
         "-NOSESSION the session is of cluster \(session.cluster), and this is cluster \(here): open a new one here\r\n"
     }
     static func notForSessions(_ name: String) -> String {
-        "-ERR SESSION.RUN takes commands on keys, and '\(name)' is not one: send it without a session\r\n"
+        "-ERR a session takes commands on keys, and '\(name)' is not one: send it without a session\r\n"
     }
 }

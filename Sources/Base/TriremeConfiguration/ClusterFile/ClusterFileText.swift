@@ -15,9 +15,9 @@ package enum ClusterFileText {
     /// Without a member's CPUs and its consent to a loss, which must not pass to other members or to a later start.
     package static func json(_ configuration: Configuration) -> JSON { .object(lasting(configuration)) }
 
-    /// For another process. One of 0.8.0 would refuse `feeds`, which its Swift programs could already set in code.
+    /// For another process. A service sets `feeds` in its own code, also in 0.8.0, whose programs would refuse a file with it.
     package static func sent(_ configuration: Configuration) -> JSON {
-        .object(lasting(configuration).filter { $0.name != "feeds" })
+        .object(lasting(configuration).filter { $0.name != "feeds" || !configuration.isOperable })
     }
 
     private static func lasting(_ configuration: Configuration) -> [JSON.Member] {

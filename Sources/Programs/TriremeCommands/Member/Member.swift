@@ -46,7 +46,7 @@ struct MemberFile: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "file", abstract: "Print the cluster file with the members, roles and quorums in force.",
         discussion: """
-            All other settings are those of the replica that is asked, except for feeds and pinnedCPUs. A host with shards prints the whole \
+            All other settings are those of the replica that is asked, except for pinnedCPUs and an embedded service's feeds. A host with shards prints the whole \
             file, and knows the changes of its own shards. --config collects those of several hosts.
             """)
 

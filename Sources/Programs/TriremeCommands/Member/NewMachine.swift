@@ -26,9 +26,13 @@ struct NewMachine {
         if let tls = file.tls { text += "Give it its own \(tls.certificate) and \(tls.privateKey). " }
         guard !file.isOperable else { return text + Self.ofEmbedded("\(noun) \(id)", asking: words) }
         let members = file.members.filter { $0.id == asked } + file.members.filter { $0.id != id }
-        guard let admin = members.lazy.compactMap(\.reachableAdminAddress).first else {
-            return text
-                + "No \(noun) has an adminAddress that the new machine reaches, so write the cluster file here:\n\n"
+        let canLogIn: Bool = file.usersFile == nil || file.tls != nil
+        guard canLogIn, let admin = members.lazy.compactMap(\.reachableAdminAddress).first else {
+            let obstacle: String =
+                canLogIn
+                ? "No \(noun) has an adminAddress that the new machine reaches"
+                : "The new machine cannot log in without TLS"
+            return text + "\(obstacle), so write the cluster file here:\n\n"
                 + "    trireme member file \(words) >cluster.json\n\nCopy it to \(address), and start \(noun) \(id) there with an empty directory:\n\n"
                 + "    \(serve) --config cluster.json --join"
         }

@@ -71,7 +71,7 @@ struct RecoverCommand: ParsableCommand {
             }
             Terminal.say("\(file) has the state at slot \(found.slot), \(Format.grouped(found.lengthBytes)) bytes.")
             Terminal.say(
-                "That is a state of the key-value service. A service that embeds Trireme has to call Replica.recover instead."
+                "That is a state of the key-value service. A service that embeds Trireme has to call Replica.recover or trireme_recover instead."
             )
             if let shard = shard.id { return tellCommands(shard: shard, config, file) }
             try tellCommands(configuration, config, file, clusterID: found.drawClusterID())
@@ -93,8 +93,8 @@ struct RecoverCommand: ParsableCommand {
                 + "\(utcText(microseconds: state.timestamp)).")
         if state.votedSlots > 0 {
             Terminal.say(
-                "The last \(Self.slots(state.votedSlots)) of these are not known to be decided. They count, since this member has voted for "
-                    + "them and clients may have been answered.")
+                "That includes the last \(Self.slots(state.votedSlots)), for which this member has voted without learning the decision, "
+                    + "since clients may have been answered.")
         }
         Terminal.say(
             "May be lost: commands that only the other members have, even if their clients have seen them acknowledged."
@@ -149,6 +149,11 @@ struct RecoverCommand: ParsableCommand {
         let configuration: Configuration = (required.founded == nil ? required : Self.founding(like: required))
             .withAbsolutePaths
         Terminal.say("    printf '%s\\n' \(Self.quoted(ClusterFileText.whole(configuration).line)) >new.json")
+        if old.members.contains(where: { $0.role != .voter }) {
+            Terminal.say(
+                "\nOnly voters found a cluster, so this file makes each learner a voter and leaves out each witness. "
+                    + "Once the cluster runs, trireme member role and trireme member add bring those roles back.")
+        }
         Terminal.say("\nCopy both files to the members' hosts, and make every member before any of them starts:\n")
         for member in configuration.members {
             Terminal.say(

@@ -212,13 +212,14 @@ extension Directory: WireRepresentable {
     package var representation: Representation {
         var plain: Configuration = layout
         var comments: String = heldVersions.sorted { $0.key < $1.key }.map { "\(Self.holdMark)\($0) \($1)" }.joined()
-        // Only that host's own file needs it, and earlier releases refuse it.
+        // Only that host's own file needs these, and earlier releases refuse them.
+        plain.feeds = Configuration.Feeds()
         for place in plain.members.indices { plain.members[place].bindAddress = nil }
         for (place, host) in layout.members.enumerated() where !host.clientAddresses.isEmpty {
             plain.members[place].clientAddresses = []
             comments += "\(Self.clientsMark)\(host.id) \(host.clientAddresses.joined(separator: " "))"
         }
-        return Representation(layout: ClusterFileText.sent(plain).line + comments, records: records)
+        return Representation(layout: ClusterFileText.json(plain).line + comments, records: records)
     }
     package init?(representation: Representation) {
         guard var layout = try? ClusterFile.parse(representation.layout.utf8) else { return nil }
