@@ -172,6 +172,13 @@ import TriremeTerminal
         let asked = Asking("restart 1", in: path)
         while asked.outcome == nil { socket.serve(milliseconds: 100) { "\($0) done" } }
         #expect(try asked.outcome?.get() == "restart 1 done")
+        // What follows the answer has arrived with it.
+        let followed = Asking("image-bytes 1", in: path) { answer, connection in
+            let rest = try FileHandle(fileDescriptor: connection).readToEnd() ?? Data()
+            return answer + ", " + String(decoding: rest, as: UTF8.self)
+        }
+        while followed.outcome == nil { socket.serve(milliseconds: 100) { _ in "yes\na backup" } }
+        #expect(try followed.outcome?.get() == "yes, a backup\n")
         let refused = Asking("restart 9", in: path)
         while refused.outcome == nil {
             socket.serve(milliseconds: 100) { _ in throw CLIError("there is no replica 9") }
@@ -191,9 +198,12 @@ private final class Asking: @unchecked Sendable {
     private let lock = NSLock()
     private var result: Result<String, any Error>?
     var outcome: Result<String, any Error>? { lock.withLock { result } }
-    init(_ question: String, in path: String) {
+    init(
+        _ question: String, in path: String,
+        rest: @escaping @Sendable (String, Int32) throws -> String = { answer, _ in answer }
+    ) {
         Thread.detachNewThread {
-            let result = Result { try ControlSocket.ask(question, in: path) }
+            let result = Result { try ControlSocket.ask(question, in: path, absent: nil, rest: rest) }
             self.lock.withLock { self.result = result }
         }
     }

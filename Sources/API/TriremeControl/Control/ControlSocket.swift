@@ -162,11 +162,13 @@ package final class ControlSocket: @unchecked Sendable {
     private static func line(_ connection: Int32, bytesMaximum: Int) -> String? {
         var (bytes, piece) = ([UInt8](), [UInt8](repeating: 0, count: 16_384))
         while bytes.count < bytesMaximum {
-            // A connection carries one line in each direction.
-            let count = read(connection, &piece, min(piece.count, bytesMaximum - bytes.count))
+            // A backup may follow the line, so this looks first, and then takes no more than the line.
+            let count = recv(connection, &piece, min(piece.count, bytesMaximum - bytes.count), Int32(MSG_PEEK))
             if count < 0 && errno == EINTR { continue }
             guard count > 0 else { return nil }
             let end = piece[..<count].firstIndex(of: UInt8(ascii: "\n"))
+            let taken: Int = end.map { $0 + 1 } ?? count
+            guard read(connection, &piece, taken) == taken else { return nil }
             bytes += piece[..<(end ?? count)]
             if end != nil { return String(decoding: bytes, as: UTF8.self) }
         }
