@@ -3,6 +3,7 @@
 
     Tests/Compatibility/run archives FOLDER RELEASE     writes RELEASE-plain, -shards, -backup and -backup-shards
 """
+import re
 import shutil
 import subprocess
 import sys
@@ -63,6 +64,15 @@ def write_questions(folder: Path, checks: list[tuple[Command, bytes]], has_shard
     (folder / "nodes").write_text("".join(nodes))
 
 
+def write_restored_file(folder: Path, has_shards: bool) -> None:
+    """A restore refuses a made-up clusterID, and names one that belongs to the backup."""
+    cluster.write_cluster_file(folder, has_shards)
+    with tempfile.TemporaryDirectory() as unused:
+        words: list[str | Path] = ["restore", folder / "backup", "--config", folder / "cluster.json", "--replica", "0", "--data", f"{unused}/0"]
+        refusal = subprocess.run([cluster.PROGRAM, *words], capture_output=True, text=True).stderr
+    cluster.write_cluster_file(folder, has_shards, re.findall(r'"clusterID": "(\w+)"', refusal)[0])
+
+
 def write(directories: Path, backup: Path, has_shards: bool) -> None:
     """Half of the keys are in a snapshot, and half in the log behind it."""
     backup.mkdir()
@@ -70,7 +80,7 @@ def write(directories: Path, backup: Path, has_shards: bool) -> None:
         store = resp.Router(("127.0.0.1", cluster.resp_port(0)))
         checks = write_keys(store, "snapshot")
         trireme("backup", backup / "backup", "--data", directories / "0")
-        cluster.write_cluster_file(backup, has_shards)
+        write_restored_file(backup, has_shards)
         backed_up = list(checks)
         if has_shards:
             trireme("shard", "move", "--ranges", resp.range_of(MOVED), "--to", 1, "--data", directories / "0")
@@ -88,7 +98,7 @@ def main() -> None:
             names = [f"{release}-{kind}" for kind in kinds]
             write(Path(work, names[0]), Path(work, names[1]), has_shards)
             for name in names:
-                subprocess.run(["tar", "-C", work, "-I", "zstd -19 --long=27", "-cf", folder / f"{name}.tar.zst", name], check=True)
+                subprocess.run(["tar", "--warning=no-file-ignored", "-C", work, "-I", "zstd -19 --long=27", "-cf", folder / f"{name}.tar.zst", name], check=True)
                 shutil.rmtree(Path(work, name))
 
 

@@ -27,12 +27,12 @@ def trireme(*words: str | float | Path) -> str:
     return done.stdout
 
 
-def write_cluster_file(folder: Path, has_shards: bool) -> None:
-    """With a new id. Its two shards, if any, have half of the ranges each."""
+def write_cluster_file(folder: Path, has_shards: bool, cluster_id: str | None = None) -> None:
+    """By default with a new id. Its two shards, if any, have half of the ranges each."""
     members = [{"id": host, "address": "127.0.0.1", "respPort": resp_port(host), "adminAddress": f"127.0.0.1:{ADMIN_PORT + host}"} for host in HOSTS]
     shards = [{"id": shard, "members": list(HOSTS), "ranges": [8192 * shard, 8192 * shard + 8191]} for shard in (0, 1)]
     (folder / "cluster.json").write_text(json.dumps({
-        "clusterID": secrets.token_hex(16), "interface": "lo", "members": members, "log": {"segmentMebibytes": 1, "segments": 32},
+        "clusterID": cluster_id or secrets.token_hex(16), "interface": "lo", "members": members, "log": {"segmentMebibytes": 1, "segments": 32},
         "refuseAfterMilliseconds": 0, **({"shards": shards} if has_shards else {})}, indent=1))
 
 
