@@ -210,7 +210,7 @@ mutants-check: test-setup
 	@Tools/build "the products"
 	Tests/Mutants/run --check
 
-# Tests/Runner/stages.py has the stages: make test ARGS=--list, make test-long ARGS="fuzz mutants".
+# Tests/Runner/stages.py has the stages: make test ARGS=--list, make test-long ARGS="kernel races".
 test: test-setup
 	@Tests/run $(ARGS)
 

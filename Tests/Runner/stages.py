@@ -99,15 +99,12 @@ REGULAR: list[Stage] = [
 
 SIMULATE = ".build/release/trireme simulate"
 WALKS = ".build/release/trireme explore --steps --walks {walks} | Tests/Proof/accept.py"
-MUTANTS = "Tests/Mutants/run --folder .build_mutants"
 
 LONG: list[Stage] = [
     slow(Load.COMPUTES, "build-older", "Tests/Compatibility/build-release"),
     slow(Load.COMPUTES, "build-static", "make static"),
     slow(Load.COMPUTES, "build-memory", "make memory-build"),
     slow(Load.COMPUTES, "build-races", "make race-build"),
-    slow(Load.COMPUTES, "build-mutants", f"{MUTANTS} --build"),
-    slow(Load.COMPUTES, "build-fuzz", "Tests/Fuzz/run 1 none"),
     real("upgrade", "Tests/EndToEnd/upgrade.sh", "build-older"),
     real("lossy-upgrade", "Tests/EndToEnd/switch.sh upgrade", "build-older"),
     real("released-programs", "for part in swift languages large-data archives; do Tests/Compatibility/run $part; done", "build-suites"),
@@ -127,15 +124,13 @@ LONG: list[Stage] = [
          f"{SIMULATE} --registers --seeds 500; {SIMULATE} --byzantine --seeds 5000", "build"),
     slow(Load.COMPUTES, "proof-rules", "Tests/Proof/prove.py --rules; Tests/Proof/search.py readmission; Tests/Proof/search.py progress"),
     slow(Load.COMPUTES, "followed", f"{FOLLOWED.format(seeds=15)}; {WALKS.format(walks=300)}", "build"),
-    slow(Load.COMPUTES, "refused-mutants", f"{MUTANTS} --steps", "build-mutants"),
+    slow(Load.COMPUTES, "refused-mutants", "Tests/Mutants/run --steps"),
     slow(Load.COMPUTES, "reference", "make docs", "build-suites"),
     slow(Load.ALONE, "counts", "make bench-check", "build"),
     slow(Load.ALONE, "shim-checked", "make -j2 shim-test"),
     slow(Load.ALONE, "threads", f"TRIREME_IO=threads {SUITES} --filter '{WITH_IO}'", "build-suites"),
     slow(Load.ALONE, "races", "make race-test", "build-races"),
     slow(Load.ALONE, "memory", "make memory-test", "build-memory"),
-    slow(Load.ALONE, "fuzz", "Tests/Fuzz/run 10", "build-fuzz"),
-    slow(Load.ALONE, "mutants", f"{MUTANTS} --sample 20", "build-mutants"),
 ]
 
 SOAK: list[Stage] = [
@@ -145,5 +140,6 @@ SOAK: list[Stage] = [
          "--filter 'TriremeCoreTests.*Random|StateTests|FaultTests|AnnouncedModelTests|TransactionHistoryTests'", "build-suites"),
     soak("many-seeds", f"make simulate; {SIMULATE} --registers --seeds 2000; {SIMULATE} --byzantine --seeds 100000", "build"),
     soak("many-followed", f"{FOLLOWED.format(seeds=1000)}; {WALKS.format(walks=3000)}", "build"),
-    soak("long-fuzz", "Tests/Fuzz/run 60"),
+    soak("fuzz", "Tests/Fuzz/run 60"),
+    soak("mutants", "Tests/Mutants/run --folder .build_mutants --sample 20"),
 ]
