@@ -14,6 +14,7 @@ from values import Outside, Refused, rule
 VERBS, LEARNER_VERBS = ({name[3:]: method for name, method in vars(one).items() if name.startswith("on_")} for one in (Incarnation, Learner))
 # The explorer has no disk but its own word.
 WITHOUT_DISKS = {"walks", "replay"}
+FROZEN = "a frozen process runs beside its successor"
 ACCEPTED, NO_STEPS = "accepted", "the run has no replica that writes its steps"
 END = ["-", "end"]
 
@@ -52,6 +53,10 @@ class Run:
             self._clusters[rest[0]].order.define(*rest[1:])
         elif verb == "open":
             cluster = who.split(".")[0]
+            member = self._clusters[cluster].members.get(int(rest[0]))
+            # The explorer numbers a member's disks upwards, so a machine that was replaced starts again here.
+            if member and not self._has_disks and int(rest[2]) < int(member.disk):
+                self.departure = self.departure or FROZEN
             self._processes[who] = Incarnation(self._clusters[cluster], self._running[cluster], self._has_disks, *rest)
         elif verb == "cluster":
             self._clusters[rest[0]], self._running[rest[0]] = Cluster(*rest[1:]), {}
@@ -65,7 +70,7 @@ class Run:
             try:
                 if process.is_replaced:
                     rule("crash", process.is_frozen)
-                    raise Outside("a frozen process runs beside its successor")
+                    raise Outside(FROZEN)
                 VERBS[verb](process, *rest)
                 return
             except Outside as reason:

@@ -14,9 +14,10 @@ SMALL = "--traits Bench --scratch-path .build/bench"
 # Many fixed seeds of one mix. The regular stages keep the seeds that once failed, and ten of each mix.
 SWEEPS = "SeedsEndWell|distantSeeds|discordantSeeds|CircumstanceTests/eachIsMet|faultsMeetReplicasAtRest|LinkSetsOf|aRemovedMemberRunsBeside|AtFullSize|CannotCarryTheLoad|aSlowSnapshotSlows|LoadNearlyFills"
 FOLLOWED = ".build/release/trireme simulate --steps --mix all --seeds {seeds} | Tests/Proof/accept.py"
-# Correct runs that are hard for the checker: a late answer of an ended epoch, a read through two epochs, a vote after a repair.
+# Correct runs that are hard for the checker: a late answer of an ended epoch, a read through two epochs, a vote after a repair,
+# a frozen process that starts again.
 ONCE_REFUSED = " ".join(f".build/release/trireme {run} --steps;" for run in (
-    "explore --seed 2212", "explore --seed 2331", "simulate --mix encrypted --seed 148", "simulate --mix wide --seed 225"))
+    "explore --seed 120", "explore --seed 2212", "explore --seed 2331", "simulate --mix encrypted --seed 148", "simulate --mix wide --seed 225"))
 WITH_IO = "DirectReceiveTests|RingDeviceTests|SharedDatagramTests|NetworkTests|WindowTests|ReplicaTests|ReplicaLifeTests|SnapshotTests"
 
 

@@ -48,6 +48,8 @@ final class Node {
     /// Only in a replay that writes its steps for the check against the specification.
     var pathSteps: PathSteps?
     var steps: ProcessSteps?
+    /// Its number in those steps, which rises with each empty disk of the member.
+    var disk: Int = 1
 
     /// What the last choice brought about.
     var sent: [MessageID] = []
@@ -151,7 +153,7 @@ final class Node {
         (log, durable, snapshotSlot, snapshotEntry) = ([], 0, 0, 0)
         retention = Retention()
         (isForgetful, hasLostDisk) = (true, true)
-        pathSteps?.noteEmptyDisk(of: id)
+        pathSteps?.noteEmptyDisk(of: self)
         start()
     }
 

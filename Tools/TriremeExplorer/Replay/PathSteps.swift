@@ -34,12 +34,15 @@ package final class PathSteps {
         (announces, disks) = (bounds.announced > 0, Array(repeating: 1, count: bounds.members))
     }
 
-    func noteEmptyDisk(of member: ReplicaID) { disks[member.index] += 1 }
+    func noteEmptyDisk(of node: Node) {
+        disks[node.id.index] += 1
+        node.disk = disks[node.id.index]
+    }
 
     /// Call it once the node's core has read the log.
     func noteStart(of node: Node) {
         let steps = ProcessSteps(
-            of: node.id, setting: "\(disks[node.id.index])" + (announces ? " announces" : ""), log: log)
+            of: node.id, setting: "\(node.disk)" + (announces ? " announces" : ""), log: log)
         for record in node.durableRecords.dropFirst(node.retention.first) {
             switch record {
             case .batch(let batch): steps.read(batch)

@@ -143,6 +143,7 @@ package final class Replay {
         let copy = Node(node.id, bounds, vocabulary, file: node.file)
         copy.load(node.save())
         (copy.reader, copy.steps, copy.retention) = (node.reader, node.steps, node.retention)
+        (copy.pathSteps, copy.disk) = (node.pathSteps, node.disk)
         return copy
     }
 
