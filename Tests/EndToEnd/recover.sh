@@ -83,11 +83,11 @@ echo "{\"clusterID\": \"$ID\", \"interface\": \"lo\", \"dissemination\": \"unica
     \"log\": {\"segmentMebibytes\": 4, \"segments\": 8}, \"allowSingleCopy\": true, \"usersFile\": \"users\", \"feeds\": {\"commandBytes\": 65536},
     \"members\": [{\"id\": 0, \"address\": \"127.0.0.1\", \"adminAddress\": \"127.0.0.1:$((BASE_PORT + 10))\"}]}" >first.json
 is_ready() { "$TRIREME" status --ready "$1" >/dev/null 2>&1; }
-launch 3 voter.log "$TRIREME" serve --config first.json --replica 0 --data voter --format
+launch 3 voter.log "$TRIREME" serve --config first.json --replica 0 --data voter --format --resp-port $((BASE_PORT + 20))
 eventually 60 is_ready voter || die "the small cluster does not start"
 says 'trireme member file' "$TRIREME" member add --data voter --address 127.0.0.1 --role learner --force
 "$TRIREME" member file --data voter >cluster.json
-launch 4 learner.log "$TRIREME" serve --data learner --replica 1 --config cluster.json --join
+launch 4 learner.log "$TRIREME" serve --data learner --replica 1 --config cluster.json --join --resp-port $((BASE_PORT + 21))
 eventually 60 is_ready learner || die "the learner cannot join as member add says"
 kill -TERM "${PIDS[3]}" "${PIDS[4]}"
 wait "${PIDS[3]}" "${PIDS[4]}" || true

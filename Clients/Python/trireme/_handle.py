@@ -83,7 +83,7 @@ class Handle:
         self._check(self._c.trireme_connect(ctypes.byref(options), 0, ctypes.byref(self._client), self._error_pointer))
 
     def _message(self) -> str:
-        return self._error.message.decode(errors="replace")
+        return str(self._error.message, errors="replace")
 
     def _refusal(self, code: int) -> Refused | None:
         return Refused(Code(code), self._message()) if code else None
