@@ -76,7 +76,7 @@ REGULAR: list[Stage] = [
     Stage("harness", "python3 -B -m unittest discover -s Tests/Runner; Tests/Runner/scripts.sh"),
     *scripts("cluster reads bench", "processes", Load.TIMED),
     *scripts("switched-off paths encryption ending", "networks", Load.TIMED),
-    # These run one at a time, and mostly wait.
+    # The tests of shard hosts run one at a time, and mostly wait.
     Stage("shard-changes", f"{SUITES} --filter {HOSTS}/Changes/", Load.WAITS, ("build-suites",), "suites"),
     Stage("shard-hosts", f"{SUITES} --filter {HOSTS} --skip {HOSTS}/Changes/", Load.WAITS, ("build-suites",), "suites"),
     # All tests of a process share a few threads. Beside anything that computes, their tasks would wait until their timeouts.

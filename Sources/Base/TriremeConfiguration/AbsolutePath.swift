@@ -5,7 +5,7 @@ import Glibc
 package func absolute(_ path: String) -> String {
     guard !path.isEmpty, !path.hasPrefix("/"), let directory = getcwd(nil, 0) else { return path }
     defer { free(directory) }
-    // The working directory may be removed later, so the path does not lead through it. Its name has no links, so this means the same.
+    // Somebody may remove the working directory later, so this resolves each leading "../" now. That is safe, since getcwd returns no links.
     var (folders, rest) = (String(cString: directory).split(separator: "/"), path[...])
     while rest.hasPrefix("../") { (folders, rest) = (folders.dropLast(), rest.dropFirst(3)) }
     return "/" + (folders + [rest]).joined(separator: "/")

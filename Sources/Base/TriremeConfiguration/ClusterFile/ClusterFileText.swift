@@ -12,10 +12,11 @@ package enum ClusterFileText {
         return .object(all)
     }
 
-    /// Without a member's CPUs and its consent to a loss, which must not pass to other members or to a later start.
+    /// Leaves out a member's CPUs and its consent to a loss. Those must not pass to other members, or to a later start.
     package static func json(_ configuration: Configuration) -> JSON { .object(lasting(configuration)) }
 
-    /// For another process. A service sets `feeds` in its own code, also in 0.8.0, whose programs would refuse a file with it.
+    /// The file that a replica sends to another process. It leaves out an embedded service's `feeds`, which that service sets in code.
+    /// A program of 0.8.0 would refuse a file with that setting.
     package static func sent(_ configuration: Configuration) -> JSON {
         .object(lasting(configuration).filter { $0.name != "feeds" || !configuration.isOperable })
     }
