@@ -137,10 +137,9 @@ import TriremeTerminal
         #expect(try parse(ClusterFileText.whole(own).text) == own)
         var usual = try parse(Self.file())
         usual.feeds = own.feeds
-        #expect(try parse(ClusterFileText.sent(own).text) == usual)
-        usual.isOperable = true
+        #expect(try parse(ClusterFileText.sent(own, isEmbedded: false).text) == usual)
         #expect(try parse(ClusterFileText.json(usual).text) == usual)
-        #expect(try parse(ClusterFileText.sent(usual).text).feeds == Configuration.Feeds())
+        #expect(try parse(ClusterFileText.sent(usual, isEmbedded: true).text).feeds == Configuration.Feeds())
     }
 
     @Test func theNetworksSettingsAreReadBackAndChecked() throws {

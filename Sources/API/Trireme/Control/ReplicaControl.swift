@@ -157,7 +157,9 @@ package final class ReplicaControl: @unchecked Sendable {
             var before = Resync.Counts()
             (before.done, before.givenUp) = (UInt64(words[1]) ?? 0, UInt64(words[2]) ?? 0)
             return try host.hasResynced(since: before) ? "yes" : "no"
-        case "file": return ClusterFileText.sent(lead?.file ?? host.configurationInForce).line
+        case "file":
+            return ClusterFileText.sent(lead?.file ?? host.configurationInForce, isEmbedded: host.wording != .command)
+                .line
         case "plan", "change":
             guard let change = ChangeWords(Array(words.dropFirst())) else { break }
             return try words[0] == "plan" ? plan(change, at: host) : begin(change, at: host)

@@ -17,8 +17,8 @@ package enum ClusterFileText {
 
     /// The file that a replica sends to another process. It leaves out an embedded service's `feeds`, which that service sets in code.
     /// A program of 0.8.0 would refuse a file with that setting.
-    package static func sent(_ configuration: Configuration) -> JSON {
-        .object(lasting(configuration).filter { $0.name != "feeds" || !configuration.isOperable })
+    package static func sent(_ configuration: Configuration, isEmbedded: Bool) -> JSON {
+        .object(lasting(configuration).filter { $0.name != "feeds" || !isEmbedded })
     }
 
     private static func lasting(_ configuration: Configuration) -> [JSON.Member] {

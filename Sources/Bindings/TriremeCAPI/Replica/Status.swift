@@ -88,7 +88,8 @@ public func getConfiguration(
     _ length: UnsafeMutablePointer<Int>?, _ error: ErrorPointer
 ) -> Int32 {
     reporting(to: error) { () throws(TriremeError) in
-        let json = ClusterFileText.json(try ReplicaHandle.withoutWaiting(at: pointer).replica.configurationInForce).text
+        let inForce = try ReplicaHandle.withoutWaiting(at: pointer).replica.configurationInForce
+        let json = ClusterFileText.sent(inForce, isEmbedded: true).text
         try store(whole: json, at: target, capacity: capacity, length: length)
     }
 }

@@ -89,7 +89,9 @@ package final class AdminSite: AdminPages {
         case "/status": .json(status.text + "\n")
         case "/cluster": .json(await cluster(for: caller).text + "\n")
         case AdminProtocol.clusterFilePath:
-            host.map { .json(ClusterFileText.sent($0.configurationInForce).text + "\n") }
+            host.map {
+                .json(ClusterFileText.sent($0.configurationInForce, isEmbedded: wording != .command).text + "\n")
+            }
                 ?? .text("the replica is starting or has ended: ask another member\n", status: 503)
         default: .asset(path)
         }

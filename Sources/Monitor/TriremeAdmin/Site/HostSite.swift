@@ -25,6 +25,7 @@ package final class HostSite: AdminPages {
     package let control: ControlRoute
     private let host: Int
     private let log: RecentLogLines
+    private let wording: Wording
     private let owners: @Sendable () -> [ShardMap.Entry]
     private let directory: @Sendable () -> [String]?
     private let keepers: @Sendable () -> KeeperReport?
@@ -43,6 +44,7 @@ package final class HostSite: AdminPages {
         self.gate = gate
         self.host = host
         self.log = log
+        self.wording = wording
         control = ControlRoute(gate: gate, wording: wording, isOperable: configuration.isOperable)
         state = Mutex(State(configuration: configuration))
     }
@@ -108,7 +110,8 @@ package final class HostSite: AdminPages {
         case "/host.js": .script(PackageResources.host_js)
         case "/metrics": .metrics(metrics)
         case "/status": .json(JSON.object(status.json + [.init(name: "events", value: log.json)]).text + "\n")
-        case AdminProtocol.clusterFilePath: .json(ClusterFileText.sent(shards.configurationInForce).text + "\n")
+        case AdminProtocol.clusterFilePath:
+            .json(ClusterFileText.sent(shards.configurationInForce, isEmbedded: wording != .command).text + "\n")
         case AdminProtocol.countersPath, "/cluster":
             .text(MissingShard.refusal(among: sites.map(\.shard), at: "this host") + "\n", status: 409)
         default: .asset(path)

@@ -196,6 +196,7 @@ final class ServedHost: HostRunner {
 }
 
 extension ServedHost: OperatedHost {
+    var isEmbedded: Bool { false }
     var steward: Steward { sharding.steward }
     var links: HostLinks { sharding.links }
     var hosted: HostedShards { site.shards }

@@ -27,6 +27,7 @@ extension HostLinks {
 }
 
 private struct EmbeddedHost: OperatedHost {
+    var isEmbedded: Bool { true }
     /// The command that asks gives up after 20 s, and follows a longer start in the status.
     private static let startTimeout: DispatchTimeInterval = .seconds(10)
 

@@ -7,6 +7,7 @@ import TriremeControl
 /// What differs between `trireme serve` and an embedded host.
 package protocol OperatedHost: Sendable {
     var logger: Logger { get }
+    var isEmbedded: Bool { get }
     var steward: Steward { get }
     var links: HostLinks { get }
     var hosted: HostedShards { get }
@@ -73,7 +74,7 @@ package final class HostControl: @unchecked Sendable {
         case "shards": return host.status?.line ?? ""
         case "directory": return host.steward.status?.summary.joined(separator: "\t") ?? ""
         case "keepers": return host.steward.base.keepers.report?.json.line ?? ""
-        case "file": return ClusterFileText.sent(host.hosted.configurationInForce).line
+        case "file": return ClusterFileText.sent(host.hosted.configurationInForce, isEmbedded: host.isEmbedded).line
         case "ok-to-stop" where words.count == 2:
             let (other, keepers) = (Int(words[1]) ?? -1, host.steward.base.keepers)
             // The keepers may take seconds, in which a member may fail.
