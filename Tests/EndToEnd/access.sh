@@ -113,6 +113,8 @@ says PONG "${CLI[@]}" --cert client.pem --key client.key ping
 ! "${CLI[@]}" --cert renewed.pem --key renewed.key ping >/dev/null 2>&1 || die "another authority's client got in"
 kill "$PID" && wait "$PID"
 
+# 0.8.0 has stored the file's path as it was typed.
+sed -i 's|cluster.json|data/../cluster.json|' data/required-access
 cluster ""
 start
 logs "tls is switched off"

@@ -152,7 +152,13 @@ struct RecoverCommand: ParsableCommand {
         if old.members.contains(where: { $0.role != .voter }) {
             Terminal.say(
                 "\nOnly voters found a cluster, so this file makes each learner a voter and leaves out each witness. "
-                    + "Once the cluster runs, trireme member role and trireme member add bring those roles back.")
+                    + "If the cluster still had those roles at its end, bring them back with trireme member role and trireme member add."
+            )
+        }
+        if old.founded != nil, old.quorums != nil {
+            Terminal.say(
+                "\nThe members have changed, so this file has majorities in place of the old quorums. Add others if you need them."
+            )
         }
         Terminal.say("\nCopy both files to the members' hosts, and make every member before any of them starts:\n")
         for member in configuration.members {

@@ -80,7 +80,9 @@ struct SnapshotCopier {
         do { return try replica.ask("barrier") } catch {
             guard error.isCaused(by: .requestUnknown) else { throw error }
             guard let report = try replica.page().report, report.readiness != .ready else { return nil }
-            throw CLIError("the replica is not ready: \(report.reason); ask another one, or add --allow-stale")
+            throw CLIError(
+                "the replica is not ready: \(report.reason.worded(.command).text); ask another one, or add --allow-stale"
+            )
         }
     }
 }

@@ -29,17 +29,22 @@ struct RequiredAccess: Sendable {
                 "\(file.path) is damaged: check that this start names the right users and TLS, and delete the file")
         }
         stored = found
+        let known = found.mapValues {
+            Setting(paths: $0.paths.map(Self.resolved), source: $0.source.map(Self.resolved))
+        }
         let (given, named, source) = (Self.paths(configuration), Self.paths(written), Self.resolved(source))
         let isKeptFile = source == Self.resolved(ServedMember.keptFile(in: directory))
         for (name, paths) in given {
             // The file from the day of joining brings no old users back.
-            if isKeptFile, named[name] == paths, let last = found[name], last.source != source, last.paths != paths {
+            if isKeptFile, named[name] == paths, let last = known[name], last.source != source,
+                last.paths != paths.map(Self.resolved)
+            {
                 continue
             }
             settings[name] = Setting(paths: paths, source: named[name] == paths ? source : nil)
         }
         for (name, setting) in found.sorted(by: { $0.key < $1.key }) where settings[name] == nil {
-            guard setting.source != source, !name.hasPrefix("tls.") || settings["tls"] != nil else {
+            guard known[name]?.source != source, !name.hasPrefix("tls.") || settings["tls"] != nil else {
                 notices.append("\(name) is switched off, since \(source.printable) no longer has it")
                 continue
             }
@@ -82,8 +87,12 @@ struct RequiredAccess: Sendable {
         return all.mapValues { $0.compactMap(\.self) }.filter { !$1.isEmpty }
     }
 
-    /// Links stay: a deployment may point one at each new version of the file.
+    /// Links stay: a deployment may point one at each new version of the file. 0.8.0 has stored paths with "..".
     private static func resolved(_ path: String) -> String {
-        "/" + absolute(path).split(separator: "/").filter { $0 != "." }.joined(separator: "/")
+        var parts: [Substring] = []
+        for part in absolute(path).split(separator: "/") where part != "." {
+            if part == ".." { _ = parts.popLast() } else { parts.append(part) }
+        }
+        return "/" + parts.joined(separator: "/")
     }
 }
