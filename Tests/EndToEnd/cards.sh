@@ -37,6 +37,12 @@ says 'placement: reactor on CPU [0-9].*through enp5s0' "$TRIREME" status 3 --sha
 planned=$(on 3 "$TRIREME" tune plan --config cluster.json --data 3 --profile throughput | sed -n 's/^shard 1: reactor on CPU \([0-9]*\).*/\1/p')
 reactor=$(grep -lx shard1 /proc/"${PIDS[3]}"/task/*/comm | head -n 1)
 says "Cpus_allowed_list:.$planned\$" cat "${reactor%comm}status"
+checked() { on 3 "$TRIREME" tune check --profile throughput --interface enp5s0 || true; }
+says 'enp5s0: the MTU is 1500; 9000' checked
+says 'enp5s0: gro is off.*run ethtool -K enp5s0 gro on' checked
+on 3 ethtool -K enp5s0 gro on
+says 'enp5s0: gro is on' checked
+says 'enp5s0: tx-udp-segmentation is on' checked
 say "cards: clients come over IPv4 and IPv6, and the reactor is on the planned CPU $planned"
 
 "$TRIREME" keygen token

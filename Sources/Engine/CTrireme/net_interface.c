@@ -63,6 +63,51 @@ static int ask_driver(trm_interface *out) {
     return mtu < 0 ? mtu : 0;
 }
 
+static int ask_ethtool(int descriptor, const char *name, void *command) {
+    struct ifreq request;
+    name_of(&request, name);
+    request.ifr_data = command;
+    return TRM_CALL(interface_features, ioctl(descriptor, SIOCETHTOOL, &request)) < 0 ? -errno : 0;
+}
+
+static int find_feature(int descriptor, const char *name, const char *feature) {
+    // Linux 6 has 64 features. The kernel writes all their names, so it is asked for their number first.
+    enum { MOST = 256 };
+    union {
+        struct ethtool_sset_info count;
+        struct ethtool_gstrings names;
+        struct ethtool_gfeatures states;
+        char room[sizeof(struct ethtool_gstrings) + MOST * ETH_GSTRING_LEN];
+    } answer = {.room = {0}};
+    answer.count.cmd = ETHTOOL_GSSET_INFO;
+    answer.count.sset_mask = 1 << ETH_SS_FEATURES;
+    int error = ask_ethtool(descriptor, name, &answer);
+    if (error != 0) return error;
+    const uint32_t count = answer.count.data[0];
+    if (count > MOST) return -E2BIG;
+    answer.names.cmd = ETHTOOL_GSTRINGS;
+    answer.names.string_set = ETH_SS_FEATURES;
+    answer.names.len = count;
+    if ((error = ask_ethtool(descriptor, name, &answer)) != 0) return error;
+    uint32_t place = 0;
+    while (place < count && strncmp((char *)answer.names.data + place * ETH_GSTRING_LEN, feature, ETH_GSTRING_LEN)) place++;
+    if (place == count) return -ENOENT;
+    answer.states.cmd = ETHTOOL_GFEATURES;
+    answer.states.size = MOST / 32;
+    if ((error = ask_ethtool(descriptor, name, &answer)) != 0) return error;
+    const struct ethtool_get_features_block *block = &answer.states.features[place / 32];
+    return (block->active >> place % 32 & 1 ? TRM_FEATURE_ON : 0) |
+           (block->available >> place % 32 & 1 ? TRM_FEATURE_CHANGEABLE : 0);
+}
+
+int trm_interface_feature(const char *name, const char *feature) {
+    int descriptor = TRM_CALL(interface_socket, socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+    if (descriptor < 0) return -errno;
+    const int found = find_feature(descriptor, name, feature);
+    close(descriptor);
+    return found;
+}
+
 /// The attribute of this type among `length` bytes of them, or NULL.
 static const struct rtattr *attribute(const struct rtattr *next, size_t length, unsigned short type) {
     for (long left = (long)length; RTA_OK(next, left); next = RTA_NEXT(next, left))

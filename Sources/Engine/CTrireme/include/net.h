@@ -40,6 +40,12 @@ int trm_interface_find(const char *name_or_address, trm_interface *out, char *me
 /// The MTU that the interface of this name has now, asked through any socket; or -errno.
 int trm_interface_mtu(int descriptor, const char *name);
 
+#define TRM_FEATURE_ON 1          ///< the feature is in use
+#define TRM_FEATURE_CHANGEABLE 2  ///< `ethtool -K` can switch it
+
+/// The TRM_FEATURE_ flags of one of an interface's features, such as "rx-gro"; or -errno. It needs no privilege.
+int trm_interface_feature(const char *name, const char *feature);
+
 /// Describes the interface through which the kernel routes from `source` to `destination`, without its address. `mtu_bytes` is the
 /// route's where that is smaller, also if a router has reported it. `loopback` says that the destination is this host. Returns 0 or -errno.
 int trm_route_find(trm_address source, trm_address destination, trm_interface *out);

@@ -13,7 +13,8 @@ struct TuneCheck: ParsableCommand {
         discussion: """
             One line for each setting: whether it is as wanted, what was found, what is wanted, and why. The exit code is 0 when \
             all are as wanted, 1 when one is not, 2 when the profile cannot be read. A setting that this machine does not have \
-            counts as fine. memlock is that of the shell which asks; the unit trireme@.service has its own.
+            counts as fine. memlock is that of the shell which asks; the unit trireme@.service has its own. Further lines name \
+            the MTU, GRO and UDP segmentation of each card. They do not change the exit code.
             """)
 
     @OptionGroup var target: TuneTarget
@@ -27,6 +28,7 @@ struct TuneCheck: ParsableCommand {
         for line in lines(findings) + (findings.contains(where: \.setting.isOfDevices) ? use.hints : []) {
             Terminal.say(line)
         }
+        if target.machine.root == "/" { use.cards.flatMap { CardAdvice($0).lines }.forEach(Terminal.say) }
         // What no setting shows: a container's filter.
         if let advice = ThreadsAdvice.here() { Terminal.say(advice) }
         let unmet = findings.filter { !$0.isMet }
