@@ -50,7 +50,7 @@ extension CoreRandom {
     }
     fileprivate mutating func status(_ width: Int) -> StatusMessage {
         var status = StatusMessage()
-        (status.number, status.width) = (StatusNumber(generation(), next()), width)
+        (status.number, status.width) = (StatusNumber(generation(), next() >> 1), width)
         status.knows = Versions(level: Versions.newestLevel, machine: 7, compresses: below(2) == 0)
         for lane in 0..<width {
             (status.received[lane], status.durable[lane]) = (position(), position())

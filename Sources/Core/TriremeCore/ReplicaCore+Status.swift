@@ -55,14 +55,19 @@ extension ReplicaCore {
 
     /// Whether one is due. The engine then takes it with ``writeStatus(isForAll:into:)`` and multicasts it.
     public var isStatusDue: Bool {
-        recalling.isProven
+        guard timeouts.statusSpacing == 0 else { return recalling.isProven && statusDueAt <= now }
+        return recalling.isProven
             && (reports.dueAt <= now || (reports.tellAt <= now && (gatherer == nil || routes.reader != nil)))
+    }
+    /// While statuses keep apart (``StatusBrake``), the next one goes to all, also in the place of one for the sequencer alone.
+    private var statusDueAt: UInt64 {
+        max(min(reports.dueAt, reports.tellAt), reports.isLast ? 0 : reports.lastAt + timeouts.statusSpacing)
     }
 
     /// When the core wants the next tick at the latest.
     public var nextDue: UInt64 {
         var due =
-            recalling.isProven ? min(reports.dueAt, reports.tellAt, reports.lastAt + rest.heartbeatNanoseconds) : .max
+            recalling.isProven ? min(statusDueAt, reports.lastAt + rest.heartbeatNanoseconds) : .max
         if recalling.answered != membership.all || isUnheard || !recalling.isProven && membership.isAlone {
             due = min(due, recalling.dueAt)
         }

@@ -62,6 +62,8 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static var streamLevel: UInt8 { 20 }
     /// From this level on the order may have IPv6 addresses (PROTOCOL §10, addresses).
     public static var wideAddressLevel: UInt8 { 20 }
+    /// The statuses of many members leave out what repeats (``PackedStatus``).
+    public static var packedStatusLevel: UInt8 { 20 }
     /// A status has three bits for the level that its sender knows. Once this level is in force, six more bits tell higher ones.
     public static let shortLevelMaximum: UInt8 = 8
 

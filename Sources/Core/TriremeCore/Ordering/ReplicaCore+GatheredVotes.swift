@@ -16,7 +16,7 @@ extension ReplicaCore {
 
     /// Who is to have a status meanwhile: the sequencer, where votes are gathered, or a reader.
     public var waitsForStatus: ReplicaID? {
-        !recalling.isProven ? nil : reports.tellAt <= now ? gatherer : routes.reader
+        !recalling.isProven ? nil : reports.tellAt <= now && timeouts.statusSpacing == 0 ? gatherer : routes.reader
     }
     /// Whoever ordered when a vote was cast may not do so any more.
     var gatherer: ReplicaID? { sequencer == me ? nil : sequencer }

@@ -14,6 +14,7 @@ package struct RoundTrips: ~Copyable {
         var least = UInt64.max
         var leastBefore = UInt64.max
         var since: UInt64 = 0
+        var latest: UInt64 = 0
     }
     /// With one timed status per heartbeat, this covers more than a second. Longer round trips read as that much.
     private static var capacity: UInt64 { 256 }
@@ -48,8 +49,12 @@ package struct RoundTrips: ~Copyable {
             estimates[member].least = .max
             estimates[member].since = now
         }
-        estimates[member].least = min(estimates[member].least, now - sent[next].at)
+        estimates[member].latest = now - sent[next].at
+        estimates[member].least = min(estimates[member].least, estimates[member].latest)
     }
+
+    /// By how much the member's last echo took longer than its round trip.
+    @_addressableSelf func delay(of member: Int) -> UInt64 { estimates[member].latest - self[member] }
 
     /// 0 until the member has echoed a status.
     package subscript(member: Int) -> UInt64 {

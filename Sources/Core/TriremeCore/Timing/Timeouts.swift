@@ -17,6 +17,7 @@ public struct Timeouts: ~Copyable {
     private var roundTrips: RoundTrips
     private var lateness: Lateness
     private var slow: SlowMembers
+    private var brake: StatusBrake = StatusBrake()
     /// The acceptors that are far beyond the nearest `Q2`. Waiting for one would cost each command that longer round trip.
     public private(set) var distantMembers: MemberSet = MemberSet()
     var slowLinks: MemberSet = MemberSet()
@@ -69,6 +70,8 @@ public struct Timeouts: ~Copyable {
     }
     /// The range of the random wait of a candidate that has failed before.
     var backoff: UInt64 { min(absence / 2 + electionRoundTrip + disk, timing.longestNanoseconds / 32 + absence) }
+    /// The least time between two statuses.
+    var statusSpacing: UInt64 { brake.spacing }
     /// The silence after which a member's heartbeat is missed.
     var missedHeartbeat: UInt64 { timing.heartbeatNanoseconds + timing.heartbeatNanoseconds / 5 }
 
@@ -91,6 +94,9 @@ public struct Timeouts: ~Copyable {
     public func isOnTime(_ member: ReplicaID, now: UInt64) -> Bool {
         !isGone(member) && silence(of: member, now: now) <= missedHeartbeat + suspicion
     }
+
+    /// By how much a member's status was late at worst, of late.
+    public func lateness(of member: ReplicaID) -> UInt64 { lateness.worst(among: MemberSet(only: member)) }
 
     /// Whether a member has been silent for longer than it ever was of late, and so long that the others' statuses can confirm it.
     func hasMissedHeartbeat(_ member: ReplicaID, now: UInt64) -> Bool {
@@ -157,9 +163,12 @@ public struct Timeouts: ~Copyable {
         electionDisk = max(
             disks[me.index], present.leastBound(of: disks) { quorums.isPhase1($0) && quorums.isClassic($0) })
         slow.note(lagging: lagging(of: membership.others, present: present, now: now), for: elapsed)
+        let heard = present.intersection(membership.others)
+        let late = heard.count { roundTrips.delay(of: $0.index) > missedHeartbeat }
+        brake.review(isLate: !isIdle && 2 * late > heard.count, members: membership.all.count, timing: timing)
 
         lateness.fade(now: now)
-        if !present.intersection(membership.others).isEmpty { startedAt = isIdle ? now : startedAt ?? now }
+        if !heard.isEmpty { startedAt = isIdle ? now : startedAt ?? now }
         let isLearning = now - (startedAt ?? now) < timing.learnNanoseconds
         // The others' pauses hint at what the sequencer's may be. A slow member's do not, and none may delay a failover for long.
         let hint = min(
@@ -188,7 +197,7 @@ public struct Timeouts: ~Copyable {
         for member in 0..<w.members {
             lateness.noteWord(of: ReplicaID(member), allowed: 0, isNew: true, now: StateWalk.now)
         }
-        slow = SlowMembers(timing)
+        (slow, brake) = (SlowMembers(timing), StatusBrake())
         distantMembers = MemberSet()
         (ballots, stalls, updatedAt, startedAt, probedAt) = (0, 0, StateWalk.now, nil, nil)
         (quorumRoundTrip, disk, electionRoundTrip, electionDisk) = (0, 0, 0, 0)

@@ -147,9 +147,15 @@ public struct StatusMessage: Sendable {
     /// - Parameter members: the founders. Further lanes come last.
     @_addressableSelf public func encode(into w: inout WireWriter, members: Int) {
         if width > members { w.raise(to: Versions.shapeLevel) }
-        var rest = w.rest()
-        encodeBeforeMarks(into: &rest, members: members)
-        w.resume(after: rest)
+        let lanes = max(members, width)
+        let isPacked =
+            lanes >= PackedStatus.leastMembers && w.level >= Versions.packedStatusLevel
+            && encodePacked(into: &w, lanes: lanes)
+        if !isPacked {
+            var rest = w.rest()
+            encodeBeforeMarks(into: &rest, members: members)
+            w.resume(after: rest)
+        }
         marks.encode(into: &w)
         if w.level > 1 { w.put(knows.machine) }
         if w.level >= Versions.ringLevel {
@@ -166,7 +172,19 @@ public struct StatusMessage: Sendable {
         } else if width > members {
             w.put(UInt8(0))
         }
-        for lane in members..<max(members, width) { encode(lane: lane, into: &w) }
+        for lane in members..<lanes where !isPacked { encode(lane: lane, into: &w) }
+    }
+
+    /// Writes nothing, and returns false, where numbers are so large that the packed form would not be shorter.
+    @inline(never)
+    @_addressableSelf private func encodePacked(into w: inout WireWriter, lanes: Int) -> Bool {
+        var rest = w.rest()
+        encodeHead(into: &rest, mark: PackedStatus.mark)
+        guard PackedStatus.encode(self, lanes: lanes, into: &rest), rest.count <= 128 + lanes * Self.laneBytes else {
+            return false
+        }
+        w.resume(after: rest)
+        return true
     }
 
     @inline(__always)
@@ -177,12 +195,17 @@ public struct StatusMessage: Sendable {
     }
 
     @inline(__always)
-    @_addressableSelf private func encodeBeforeMarks(into w: inout WireWriter, members: Int) {
+    @_addressableSelf private func encodeHead(into w: inout WireWriter, mark: UInt64) {
         w.put(number.generation.rawValue)
-        w.put(number.counter)
+        w.put(number.counter | mark)
         w.put(epoch)
         // A program of level 1 passes over bits that it does not know.
         w.put(flags.rawValue | (min(knows.level, Versions.shortLevelMaximum) - 1) << Flags.bits)
+    }
+
+    @inline(__always)
+    @_addressableSelf private func encodeBeforeMarks(into w: inout WireWriter, members: Int) {
+        encodeHead(into: &w, mark: 0)
         w.put(promise)
         w.put(votes.ballot)
         w.put(votes.first)
@@ -230,26 +253,20 @@ public struct StatusMessage: Sendable {
         let flags: UInt8 = r.next()
         s.pointee.flags = Flags(rawValue: flags & (1 << Flags.bits - 1))
         s.pointee.knows = Versions(level: flags >> Flags.bits + 1, machine: 1)
-        s.pointee.promise = r.takeBallot()
-        s.pointee.votes.ballot = r.takeBallot()
-        guard r.has(60) else { return false }
-        s.pointee.votes.first = r.next()
-        s.pointee.votes.last = r.next()
-        s.pointee.highestVoted = r.next()
-        s.pointee.commitIndex = r.next()
-        s.pointee.executedSlot = r.next()
-        s.pointee.oldestEntry = r.next()
-        s.pointee.sentSequence = r.next()
-        s.pointee.waitedForData = r.next()
-        s.pointee.suspected = r.takeBallot()
-        s.pointee.sequencing = r.takeBallot()
-        guard r.has(32 + members * laneBytes) else { return false }
-        s.pointee.firstProposed = r.next()
-        s.pointee.lastProposed = r.next()
-        s.pointee.anyFrom = r.next()
-        s.pointee.decideMicroseconds = r.next()
-        s.pointee.decideSamples = r.next()
-        for lane in 0..<members { decode(lane: lane, &r, into: s) }
+        var width = members
+        let isPacked = s.pointee.number.counter & PackedStatus.mark != 0
+        if isPacked {
+            s.pointee.number.counter ^= PackedStatus.mark
+            // A copy, so that the long form's reader stays in registers.
+            var packed = WireReader(bytes)
+            packed.offset = r.offset
+            width = PackedStatus.decode(&packed, members: members, into: s)
+            r.offset = packed.offset
+            if packed.failed { r.fail() }
+        } else {
+            decodeBeforeMarks(&r, members: members, into: s)
+        }
+        guard !r.failed else { return false }
         VoteMarks.decode(&r, into: s.pointer(to: \.marks)!)
         if r.hasMore { s.pointee.knows.machine = max(1, r.take()) }
         let way: UInt8 = r.hasMore ? r.take() : 0
@@ -271,8 +288,7 @@ public struct StatusMessage: Sendable {
         s.pointee.wantsVotes = capabilities & 32 != 0
         s.pointee.skipsNewBatches = capabilities & 64 != 0
         s.pointee.isLogFull = capabilities & 128 != 0
-        var width = members
-        while r.hasMore, width < Limits.members, r.has(laneBytes) {
+        while !isPacked, r.hasMore, width < Limits.members, r.has(laneBytes) {
             decode(lane: width, &r, into: s)
             width += 1
         }
@@ -283,6 +299,32 @@ public struct StatusMessage: Sendable {
         }
         s.pointee.width = width
         return r.isComplete
+    }
+
+    @inline(__always)
+    private static func decodeBeforeMarks(
+        _ r: inout WireReader, members: Int, into s: UnsafeMutablePointer<StatusMessage>
+    ) {
+        s.pointee.promise = r.takeBallot()
+        s.pointee.votes.ballot = r.takeBallot()
+        guard r.has(60) else { return }
+        s.pointee.votes.first = r.next()
+        s.pointee.votes.last = r.next()
+        s.pointee.highestVoted = r.next()
+        s.pointee.commitIndex = r.next()
+        s.pointee.executedSlot = r.next()
+        s.pointee.oldestEntry = r.next()
+        s.pointee.sentSequence = r.next()
+        s.pointee.waitedForData = r.next()
+        s.pointee.suspected = r.takeBallot()
+        s.pointee.sequencing = r.takeBallot()
+        guard r.has(32 + members * laneBytes) else { return }
+        s.pointee.firstProposed = r.next()
+        s.pointee.lastProposed = r.next()
+        s.pointee.anyFrom = r.next()
+        s.pointee.decideMicroseconds = r.next()
+        s.pointee.decideSamples = r.next()
+        for lane in 0..<members { decode(lane: lane, &r, into: s) }
     }
 
     @inline(__always)
