@@ -14,6 +14,8 @@ package struct Ring: ~Copyable {
     static var answerNanoseconds: UInt64 { 25_000_000 }
     /// Without a batch for so long the link from the member before this one is idle. Distance shifts batches, and does not space them.
     private static var idleLinkNanoseconds: UInt64 { 5_000_000 }
+    /// The longest pause of a member that the ring waits for.
+    private static var pauseNanosecondsMaximum: UInt64 { 100_000_000 }
 
     private let pinned = Pinned()
     private let me: ReplicaID
@@ -151,7 +153,7 @@ package struct Ring: ~Copyable {
         guard let before = others.member(before: me), let next = others.member(after: me) else { return false }
         // The links are judged a little late, so a member that has just died still looks heard by the next one.
         let isCutOff =
-            !isHeard(before, within: 4 * silenceNanoseconds, core, now)
+            core.timeouts.silence(of: before, now: now) > 4 * silenceNanoseconds
             || !core.isHeard(by: before, within: 4 * silenceNanoseconds)
         return isCutOff && isInRing(next, core, now) && links.isWhole(from: before, to: next)
     }
@@ -189,13 +191,13 @@ package struct Ring: ~Copyable {
         return lane
     }
 
-    private func isHeard(_ member: ReplicaID, within span: UInt64, _ core: borrowing ReplicaCore, _ now: UInt64) -> Bool
-    {
-        core.heardAt(member) > 0 && now - core.heardAt(member) <= span
-    }
+    /// Whether a member is heard, or only pauses as it has done before. To go round it would let later batches overtake those that it holds.
     private func isInRing(_ member: ReplicaID, _ core: borrowing ReplicaCore, _ now: UInt64) -> Bool {
-        isHeard(member, within: silenceNanoseconds, core, now) && core.timeouts.isOnTime(member, now: now)
-            && !core.status(of: member).pointee.skipsNewBatches
+        guard !core.timeouts.isGone(member), !core.status(of: member).pointee.skipsNewBatches else { return false }
+        // This replica's own pause does not count, though it reads the batches before the statuses afterwards.
+        let silence = core.timeouts.silence(of: member, now: now)
+        return silence <= silenceNanoseconds && core.timeouts.isOnTime(member, now: now)
+            || silence <= min(2 * core.timeouts.lateness(of: member), Self.pauseNanosecondsMaximum)
     }
     private func isReached(_ member: ReplicaID, _ core: borrowing ReplicaCore, _ now: UInt64) -> Bool {
         isInRing(member, core, now) && !links.isBroken(from: me, to: member)

@@ -2,12 +2,14 @@
 import TriremeCore
 
 /// A status echoes the last status that its sender got from each member. A member that speaks, and whose echo of another one does not
-/// move, does not hear that one. The echoes stream at any distance, so the round trip does not matter.
+/// move although that one has spoken, does not hear it. The echoes stream at any distance, so the round trip does not matter.
 struct RingLinks {
     /// By listener, then by speaker; a member's own place has the number of its status.
     private var counters = [UInt64](repeating: 0, count: Limits.members * Limits.members)
     private var unheard = InlineArray<16, MemberSet>(repeating: MemberSet())
     private var heard = InlineArray<16, MemberSet>(repeating: MemberSet())
+    /// Each member's latest status that anybody had heard at the last review.
+    private var spoken: InlineArray<16, StatusNumber> = InlineArray(repeating: .none)
     private var dueAt: UInt64 = 0
 
     func isBroken(from speaker: ReplicaID, to listener: ReplicaID) -> Bool { unheard[listener.index].contains(speaker) }
@@ -19,8 +21,10 @@ struct RingLinks {
     mutating func review(_ core: borrowing ReplicaCore, every interval: UInt64, now: UInt64) {
         guard now >= dueAt else { return }
         dueAt = now + interval
+        let before = spoken
         for listener in core.membership.others {
             let status = core.status(of: listener)
+            spoken[listener.index] = max(spoken[listener.index], status.pointee.number)
             let row = listener.index * Limits.members
             guard counters[row + listener.index] != status.pointee.number.counter else { continue }
             counters[row + listener.index] = status.pointee.number.counter
@@ -30,10 +34,11 @@ struct RingLinks {
                 // A member that may not vote confirms nothing.
                 let isMute = echo.counter == 0 && (echo.generation > .zero || status.pointee.flags.contains(.observes))
                 guard !isMute else { continue }
-                if counters[row + speaker.index] == echo.counter {
-                    unheard[listener.index].insert(speaker)
-                } else {
+                spoken[speaker.index] = max(spoken[speaker.index], echo)
+                if counters[row + speaker.index] != echo.counter {
                     heard[listener.index].insert(speaker)
+                } else if echo < before[speaker.index] {
+                    unheard[listener.index].insert(speaker)
                 }
                 counters[row + speaker.index] = echo.counter
             }
