@@ -24,7 +24,7 @@
 #   make bench-remote [ARGS="…"]    CPU time and latency of a client over TCP beside one in a thread
 #   make bench-instructions [ARGS="…"]   instructions, system calls and wake-ups of one lone command
 #   make bench-turns [ARGS="…"]          its turns, datagrams and writes, and the instructions that its client waits for
-#   make bench-check [ARGS=--record]     those counts, the ones at full load and the ledger's, against the recorded ones (root)
+#   make bench-check [ARGS=--record]     those counts, the ones at full load, in packets and the ledger's, against the recorded ones (root)
 #   make bench-compression [ARGS="…"]  throughput with compression beside that without: on slow links (root), on the disk, of random bytes
 #   make bench-exchange [SECONDS=N] orders a second and latencies of Examples/Exchange
 #   make bench-ledger [ARGS="ACCOUNTS TRANSFERS"]   a ledger with large tables beside one without, its snapshot and its restart

@@ -59,6 +59,41 @@ class Conditions:
         cluster.end()
         return Row(condition, rate, remark=", ".join([f"{100 * again:.1f} % sent again", *(f"{n} {name}" for name, n in mishaps.items() if n)]))
 
+    def rises(self, cluster: Cluster, origins: int) -> tuple[float, Callable[[str], list[float]]]:
+        """The rate under full load, and by how much a counter of each member rises meanwhile in a second."""
+        load = Load(cluster, range(origins))
+        time.sleep(2)
+        before = [(cluster.status(host), time.monotonic()) for host in cluster.members]
+        rate = self.rate(load, after=0)
+        after = [(cluster.status(host), time.monotonic()) for host in cluster.members]
+        return rate, lambda name: [(new[name] - old[name]) / (end - start) for (old, start), (new, end) in zip(before, after)]
+
+    def work(self, origins: int, percent: int) -> Row:
+        with Switch(3, self.link) as switch:
+            cluster = self.cluster(switch)
+            if percent:
+                switch.lose(percent)
+            rate, rise = self.rises(cluster, origins)
+            batches = sum(rise("ownBatches"))
+            return Row(f"{origins} of 3 send, {percent} % of packets lost", rate, remark=(
+                f"for a batch: {sum(rise('receiptsSent')) / batches:.1f} receipts, {rise('turns')[0] / batches:.1f} turns of the first origin, "
+                f"{sum(rise('repairsAsked')) / batches:.3f} requests"))
+
+    def paused_ring(self) -> Row:
+        with Switch(5, self.link) as switch:
+            cluster = self.cluster(switch, 5, dissemination="ring")
+            cluster.pause_repeatedly(2, seconds=0.04, every=0.25)
+            rate, rise = self.rises(cluster, 5)
+            again = sum(rise("repairedBytes")) / sum(rise("ownPayloadBytes"))
+            return Row("ring, 5 of 5 send, one pauses for 40 ms four times a second", rate, remark=f"{100 * again:.1f} % sent again")
+
+    def many(self, origins: int) -> Row:
+        with Switch(15, self.link) as switch:
+            rate, rise = self.rises(self.cluster(switch, 15), origins)
+            return Row(f"{origins} of 15 send", rate, remark=(
+                f"a member gets {8e-6 * statistics.median(rise('controlBytesReceived')):.1f} of control messages, "
+                f"{self.seconds * sum(rise('elections')):.0f} elections"))
+
     def loss(self, percent: int) -> Row:
         with Switch(3, self.link) as switch:
             cluster = self.cluster(switch)
@@ -181,6 +216,8 @@ class Conditions:
 
 ROWS: dict[str, Callable[[Conditions], Iterable[Row]]] = {
     "loss": lambda c: (c.loss(percent) for percent in (0, 1, 5)),
+    "work": lambda c: (c.work(*load) for load in ((1, 0), (1, 1), (3, 0))),
+    "many": lambda c: (c.many(origins) for origins in (1, 15)),
     "incast": lambda c: (c.incast(queue) for queue in (150, 16)),
     "faster": lambda c: (c.faster_sender(queue) for queue in (32, 16)),
     "ways": lambda c: [c.way("unicast", 3), c.broken_way("multicast limited to a tenth", c.limited_multicast),
@@ -188,6 +225,7 @@ ROWS: dict[str, Callable[[Conditions], Iterable[Row]]] = {
     "policer": lambda c: [c.policed()],
     "slow": lambda c: [c.slow_voter()],
     "ring": lambda c: (c.way(name, 5, origins) for origins in (1, 5) for name in ("multicast", "ring")),
+    "pause": lambda c: [c.paused_ring()],
     "snapshot": lambda c: [c.snapshot()],
     "tcp": lambda c: (c.beside_tcp(queue) for queue in (40, 150, 1000)),
     "bbr": lambda c: (c.beside_tcp(queue, "bbr") for queue in (40, 1000)),

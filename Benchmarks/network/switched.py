@@ -130,6 +130,17 @@ class Cluster:
         process.send_signal(how)
         process.wait()
 
+    def pause_repeatedly(self, host: int, seconds: float, every: float) -> None:
+        """Stops a replica again and again, as a busy host does, until the replica ends."""
+        def run(process: subprocess.Popen[bytes]) -> None:
+            while process.poll() is None:
+                time.sleep(every)
+                process.send_signal(signal.SIGSTOP)
+                time.sleep(seconds)
+                process.send_signal(signal.SIGCONT)
+
+        threading.Thread(target=run, args=(self.processes[host],), daemon=True).start()
+
     def end(self) -> None:
         for host in list(self.processes):
             self.stop(host)

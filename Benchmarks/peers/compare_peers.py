@@ -19,8 +19,10 @@ import aeron
 import key_value
 import paired
 import tigerbeetle
+import topology
 from trial import PORTS, Failure, Figures, Load, Missing, System, Trial, check_ports, output, program
 
+CLONE_NEWUSER = 0x10000000
 Maker = Callable[[pathlib.Path], System]
 # The loads, Trireme's side, and the peers that take those loads.
 SUITES: list[tuple[list[Load], Maker, dict[str, Maker]]] = [
@@ -124,7 +126,10 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--jvm-warmup", type=float, default=10, help="seconds of load before Aeron is measured (default: %(default)s)")
     parser.add_argument("--data", type=pathlib.Path, default="/var/tmp", help="a directory on the disk to measure (default: %(default)s)")
     parser.add_argument("--port", type=int, default=23000, help=f"the first of {PORTS} free ports on loopback (default: %(default)s)")
+    parser.add_argument("--mtu", type=int, help="run all systems on a loopback of their own with this MTU, such as 1500; it needs no root")
     options = parser.parse_args()
+    if options.mtu is not None and not 1280 <= options.mtu <= 65536:
+        parser.error("--mtu must be 1280 to 65536")
     for option, names in known.items():
         if not set() < set(getattr(options, option)) <= set(names):
             parser.error(f"--{option} takes one or more of {','.join(names)}")
@@ -137,8 +142,23 @@ def arguments() -> argparse.Namespace:
     return options
 
 
+def enter_network(mtu: int) -> None:
+    """Gives this process and its children a loopback with that MTU. Trireme then sends packets and receipts, as between hosts."""
+    user, group = os.getuid(), os.getgid()
+    if topology.LIBC.unshare(topology.CLONE_NEWNET | (CLONE_NEWUSER if user else 0)):
+        raise Failure("--mtu needs a network namespace, and this user may not make one; run it as root, or allow user namespaces")
+    if user:
+        for name, text in (("setgroups", "deny"), ("uid_map", f"0 {user} 1"), ("gid_map", f"0 {group} 1")):
+            pathlib.Path("/proc/self", name).write_text(text, encoding="ascii")
+    output(program("ip", "apt-get install iproute2"), "link", "set", "lo", "mtu", str(mtu), "up")
+    # What IP, UDP and Aeron's alignment leave of a packet.
+    os.environ["AERON_OPTIONS"] = f"-Daeron.mtu.length={min(mtu - 28, 65504) // 32 * 32} {os.environ.get('AERON_OPTIONS', '')}"
+
+
 def main() -> int:
     options = arguments()
+    if options.mtu:
+        enter_network(options.mtu)
     version = key_value.version_of(program(paired.TRIREME, "run make build, or name the binary in TRIREME"))
     check_ports(options.port)
     # etcd and etcdctl would take their settings from these, such as the addresses of a real cluster.
@@ -154,7 +174,8 @@ def main() -> int:
             print(*rows, sep="\n")
     if not comparison.measured:
         raise Failure("nothing was measured")
-    print(f"\nTrireme {version} on {len(os.sched_getaffinity(0))} cores; three members; medians of {options.rounds} interleaved runs. "
+    print(f"\nTrireme {version} on {len(os.sched_getaffinity(0))} cores; three members{f' at MTU {options.mtu}' if options.mtu else ''}; "
+          f"medians of {options.rounds} interleaved runs. "
           f"A run takes {options.seconds:g} s with commands of 64 bytes; a ledger's run has a fixed size. A ratio above 1 favours Trireme.")
     return 1 if comparison.failed else 0
 

@@ -54,7 +54,7 @@ import TriremeRuntime
             configuration.group.port += UInt16(number % 6 * 3)
             configuration.share = share(900 + number, of: 64)
             // The bound below leaves out the buffers of a real network.
-            (configuration.mtu, configuration.sendsPacketsOnLoopback) = (nil, false)
+            configuration.mtu = nil
             try FileManager.default.createDirectory(atPath: cluster.directory, withIntermediateDirectories: true)
             shards.append(
                 try await Replica(

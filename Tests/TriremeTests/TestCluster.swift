@@ -32,7 +32,7 @@ final class TestCluster {
         configuration.segmentMebibytes = 1
         configuration.segments = 8
         configuration.batchBytes = 16_384
-        (configuration.mtu, configuration.sendsPacketsOnLoopback) = (1_500, true)
+        configuration.mtu = 1_500
         configuration.windowBatches = 4
         configuration.pollMicroseconds = pollMicroseconds
         // The disk of a machine that builds beside this is slow at times.

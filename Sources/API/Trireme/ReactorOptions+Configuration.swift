@@ -123,7 +123,9 @@ extension ReactorOptions {
         if let link = HostLink(network) {
             if let rate = link.bytesPerSecond { engine.catchUpLinkBytesPerSecond = rate }
             engine.isOnLoopback = link.isLoopback
-            if !link.isLoopback || configuration.sendsPacketsOnLoopback {
+            // Loopback with the MTU of a real network gets that network's packets, so tests and benchmarks can run what users run.
+            if !link.isLoopback || min(link.mtuBytes, configuration.mtu ?? .max) < Limits.batchBytesMaximum {
+                network.paces = true
                 engine.spanHosts(followsPath: configuration.windowBatches == nil)
             }
         }
@@ -157,7 +159,6 @@ extension ReactorOptions {
         if configuration.share == nil { (introduction.respPort, introduction.site) = (own.respPort, own.site) }
         self.network.batchBytes = configuration.batchBytes
         self.network.mtuBytes = configuration.mtu
-        if configuration.sendsPacketsOnLoopback { self.network.paces = true }
         self.network.unicastOnly = engine.way != .multicast
         io =
             switch configuration.io {

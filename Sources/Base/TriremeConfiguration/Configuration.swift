@@ -248,6 +248,7 @@ public struct Configuration: Sendable, Equatable {
     /// Whether this replica compresses its batches. That begins once every member has a value other than `off`, and needs the trait `Compression`.
     public var compression: Compression = .off
     /// Most bytes of an IP datagram, where the network carries less than the interface says; `nil`: found out by probes.
+    /// On loopback, a value below 61,440 also switches on the receipts and the pacing of a real network.
     public var mtu: Int?
     /// Whether this replica uses io_uring, or epoll and threads, for its disk and its sockets.
     public var io: IO = .automatic
@@ -338,8 +339,6 @@ public struct Configuration: Sendable, Equatable {
     /// others' throughput must not suffer. The disks of both give it the same share of their time.
     /// Batches that others lost are sent again within a share as large.
     public var catchUpPercent: Int = 10
-    /// Gives loopback the receipts and the pacing of a real network, so that tests run the path that users run. All members need the same value.
-    package var sendsPacketsOnLoopback: Bool = false
     /// What a replica does when its ``StateMachine/digest`` differs from that of a majority which agrees.
     public var onDivergence: OnDivergence = .alarm
     /// Set by `trireme serve`, which refuses whatever its cluster file says.

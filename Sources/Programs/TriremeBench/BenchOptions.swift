@@ -47,6 +47,7 @@ package struct BenchOptions: Sendable {
     package var dissemination = Configuration.Way.multicast
     /// The replicas encrypt their datagrams, with a key that is made for the run.
     package var encrypts: Bool = false
+    package var mtu: Int?
     package var compression: Configuration.Compression = .off
     package var io = Configuration.IO.automatic
     package var ordering = Configuration.Rounds.classic
@@ -239,8 +240,8 @@ package struct BenchOptions: Sendable {
             "slowDisk": fault?.json(.slowDisk) ?? .null, "sequencer": .string(sequencer.word),
             "load": load?.json ?? .null, "placement": profile.map { .string($0.words) } ?? .null,
             "diskDelayMicroseconds": .integer(diskDelayMicroseconds),
+            "mtu": mtu.map(JSON.integer) ?? .null,
             // Settings of the hosts' file that no option names.
-            "mtu": hosts?.configuration.mtu.map(JSON.integer) ?? .null,
             "sealAfterMicroseconds": hosts.map { .integer($0.configuration.sealAfterMicroseconds) } ?? .null,
             "catchUpPercent": hosts.map { .integer($0.configuration.catchUpPercent) } ?? .null,
             "level": hosts?.configuration.level.map(JSON.integer) ?? .null,

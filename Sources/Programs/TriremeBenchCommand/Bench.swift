@@ -23,6 +23,7 @@ package struct Bench: ParsableCommand {
               trireme bench
               trireme bench --durability memory --replicas 5
               trireme bench --rate 1000 --seconds 30 --json result.json
+              trireme bench --mtu 1500 --encryption on
               trireme bench --service kv --reads 90
               trireme bench --payload orders
               trireme bench --limits
@@ -155,6 +156,11 @@ package struct Bench: ParsableCommand {
             "Whether datagrams are encrypted, with a key that is made for the run (default: off).", valueName: "off|on")
     )
     var encryption: Switch?
+    @Option(
+        help: ArgumentHelp(
+            "Most bytes of a packet, such as 1500 (default: what the interface carries). Loopback then sends, confirms and paces packets like a real network.",
+            valueName: "bytes"))
+    var mtu: Int?
     @Option(
         help: ArgumentHelp(
             "Whether batches are compressed: off (default), on, or automatic: while a disk or a link is the bottleneck.",
@@ -406,6 +412,7 @@ package struct Bench: ParsableCommand {
         options.hgrmPath = hgrm
         options.dissemination = dissemination ?? file?.way ?? options.dissemination
         options.encrypts = encryption.map { $0 == .on } ?? (file?.keyFile != nil && file?.encryption != .off)
+        options.mtu = mtu ?? file?.mtu
         options.compression = compression ?? file?.compression ?? options.compression
         options.io = io ?? file?.io ?? options.io
         options.ordering = ordering ?? file?.rounds ?? options.ordering

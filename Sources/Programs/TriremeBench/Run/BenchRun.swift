@@ -136,6 +136,7 @@ package final class BenchRun {
         configuration.way = options.dissemination
         configuration.keyFile = options.encrypts ? BenchWorkspace.keyName : nil
         configuration.encryption = options.encrypts ? .require : .off
+        configuration.mtu = options.mtu
         configuration.compression = options.compression
         configuration.sequencer = options.sequencer
         configuration.rounds = options.ordering
@@ -270,6 +271,7 @@ package final class BenchRun {
         "\(options.replicas) replicas, \(options.durability == .disk ? "durable" : "in memory"), "
             + "\(options.commandBytes)-byte commands of the \(service.name) service, "
             + (options.encrypts ? "encrypted, " : "")
+            + (options.mtu.map { "MTU \($0), " } ?? "")
             + (options.clients == .remote ? "clients over TCP, " : "")
             + options.taskWords
             + (options.sessions.map { "\(Format.grouped(max($0, lanes))) sessions, " } ?? "")
