@@ -127,6 +127,7 @@ static void socket_life(uint32_t io) {
     char message[512] = "";
     trm_interface lo;
     if (!ok(trm_interface_find("lo", &lo, message, sizeof message), message)) return;
+    trm_interface_feature("lo", "rx-gro");
     trm_interface route;
     if (trm_route_find(lo.address, lo.address, &route) != 0) return;
     trm_address group = {.low = (239u << 24) | (77u << 16) | (9u << 8) | 9u};
@@ -148,7 +149,6 @@ static void socket_life(uint32_t io) {
         trm_udp_buffers granted;
         trm_udp_granted(receiver, &granted);
         trm_udp_drops(receiver);
-        trm_receive_now(receiver, &(struct iovec){message, 8}, 1, true, &(trm_received){0});
         message[0] = 0;
         ok(trm_udp_rejoin(receiver, &options, lo.index, message, sizeof message), message);
     }

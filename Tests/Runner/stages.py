@@ -18,7 +18,7 @@ FOLLOWED = ".build/release/trireme simulate --steps --mix all --seeds {seeds} | 
 # a frozen process that starts again.
 ONCE_REFUSED = " ".join(f".build/release/trireme {run} --steps;" for run in (
     "explore --seed 120", "explore --seed 2212", "explore --seed 2331", "simulate --mix encrypted --seed 148", "simulate --mix wide --seed 225"))
-WITH_IO = "DirectReceiveTests|RingDeviceTests|SharedDatagramTests|NetworkTests|WindowTests|ReplicaTests|ReplicaLifeTests|SnapshotTests"
+WITH_IO = "JoinedReceiveTests|RingDeviceTests|SharedDatagramTests|NetworkTests|WindowTests|ReplicaTests|ReplicaLifeTests|SnapshotTests"
 
 
 def scripts(names: str, group: str, load: Load = Load.WAITS) -> list[Stage]:

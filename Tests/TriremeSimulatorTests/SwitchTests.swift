@@ -227,7 +227,8 @@ import TriremeTransport
     @Test(arguments: [1, 5]) func theRingSendsEachBatchOnce(origins: Int) throws {
         let five = links(50, 50, 50, 50, 50)
         let ring = try SwitchedCluster(five) { $0.way = .ring }
-        #expect(try rate(ring, origins: origins) >= 0.85 * rate(SwitchedCluster(five), origins: origins))
+        let (alongRing, byMulticast) = (rate(ring, origins: origins), try rate(SwitchedCluster(five), origins: origins))
+        #expect(alongRing >= 0.85 * byMulticast)
         #expect(20 * ring.sum(\.duplicates) < ring.sum(\.batchesPassedOn))
     }
 

@@ -10,7 +10,7 @@
     SITE(ring_buffers_map) SITE(ring_buffers_register) SITE(ring_enter)                              \
     /* operations of the ring: uring_submit.c, uring_receive.c */                                    \
     SITE(ring_write) SITE(ring_read) SITE(ring_fsync) SITE(ring_send) SITE(ring_receive)             \
-    SITE(ring_poll) SITE(socket_receive)                                                             \
+    SITE(ring_poll)                                                                                  \
     /* epoll and threads: threads_ring.c, threads_sockets.c, threads_files.c */                      \
     SITE(epoll_create) SITE(epoll_control) SITE(epoll_wait) SITE(file_duplicate)                     \
     /* files: files.c */                                                                             \
@@ -23,7 +23,7 @@
     SITE(socket) SITE(socket_option) SITE(socket_bind) SITE(socket_join) SITE(socket_interface)      \
     SITE(socket_connect) SITE(socket_receive_granted) SITE(socket_send_granted) SITE(socket_name)    \
     SITE(socket_drops) SITE(interface_list) SITE(interface_socket) SITE(interface_mtu)               \
-    SITE(interface_speed) SITE(socket_leave)                                                         \
+    SITE(interface_speed) SITE(interface_features) SITE(socket_leave)                                \
     SITE(route_socket) SITE(route_question) SITE(route_answer)                                       \
     SITE(namespace_open) SITE(namespace_enter)                                                       \
     /* the machine: host.c, host_memory.c, host_threads.c, uring_explain.c */                        \

@@ -1,4 +1,4 @@
-// Multishot receive into provided buffers, and what the kernel leaves in them. Also a plain receive into the caller's memory.
+// Multishot receive into provided buffers, and what the kernel leaves in them.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <netinet/udp.h>
@@ -93,28 +93,5 @@ int trm_receive_parse(void *buffer, uint32_t bytes, uint32_t shape, trm_received
     const unsigned char *control = name + trm_receive_name_bytes(shape);
     const size_t room = (size_t)((unsigned char *)out->payload - control);
     take_controls(control, header.controllen < room ? header.controllen : room, out);
-    return 0;
-}
-
-int trm_receive_now(int descriptor, struct iovec *pieces, unsigned count, bool peeks, trm_received *out) {
-    trm_place source = {.v6 = {0}};
-    _Alignas(struct cmsghdr) unsigned char control[SEGMENTS_BYTES + TIME_BYTES] = {0};
-    struct msghdr header = {.msg_name = &source,
-                            .msg_namelen = sizeof source,
-                            .msg_iov = pieces,
-                            .msg_iovlen = count,
-                            .msg_control = control,
-                            .msg_controllen = sizeof control};
-    const int flags = MSG_DONTWAIT | MSG_TRUNC | (peeks ? MSG_PEEK : 0);
-    const ssize_t bytes = TRM_CALL(socket_receive, recvmsg(descriptor, &header, flags));
-    if (bytes < 0) return -errno;
-    *out = (trm_received){
-        .payload = pieces[0].iov_base,
-        .payload_bytes = (uint32_t)bytes,
-        .source_address = trm_place_read(&source),
-        .source_port = ntohs(source.v4.sin_port),
-        .truncated = (header.msg_flags & MSG_TRUNC) != 0,
-    };
-    take_controls(control, header.msg_controllen, out);
     return 0;
 }

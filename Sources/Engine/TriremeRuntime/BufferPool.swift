@@ -1,5 +1,6 @@
 // The buffers that batches live in, from the client's copy or the wire to the state machine. One region, one owner: the
 // reactor's thread. A buffer is free when nobody holds it (ARCHITECTURE, principle 6).
+import Synchronization
 import TriremeCore
 
 /// Who may still read a buffer.
@@ -43,6 +44,8 @@ public final class BufferPool {
     public let region: UnsafeMutableRawBufferPointer
     /// Whether the clients' rings are touched when they are made, so that no command waits for a page fault.
     public let prefaults: Bool
+    /// What clients fill of a frame unless a command needs more. Their threads read it.
+    private let filledBytes: Atomic<Int>
     private let holds: UnsafeMutablePointer<Hold>
     private let sends: UnsafeMutablePointer<UInt8>
     private let writes: UnsafeMutablePointer<UInt8>
@@ -70,6 +73,7 @@ public final class BufferPool {
         self.batchBytes = batchBytes
         self.prefaults = prefaults
         self.ownBatchBytes = ownBatchBytes ?? batchBytes
+        filledBytes = Atomic(self.ownBatchBytes)
         precondition(self.ownBatchBytes <= batchBytes, "an own batch is larger than a buffer")
         strideBytes = Self.stride(batchBytes: batchBytes)
         count = own + receive + reserve
@@ -114,6 +118,25 @@ public final class BufferPool {
     public func payload(_ buffer: UInt32) -> UnsafeMutableRawPointer { frame(buffer) + Limits.headerBytes }
     /// Most bytes of payload of one own batch.
     public var payloadBytes: Int { ownBatchBytes - Limits.headerBytes }
+    /// The bytes of payload at which a batch that begins with so long a command is full. Any thread.
+    package func fullPayloadBytes(commandBytes: Int) -> Int {
+        // One more page has room for the command's envelope.
+        min(
+            payloadBytes,
+            max(filledBytes.load(ordering: .relaxed) - Limits.headerBytes, commandBytes + Limits.pageBytes))
+    }
+    /// Ends batches earlier where their last pages would need a send of their own, as encrypted ones do at an MTU of 1,500. It also keeps a batch
+    /// to a tenth of a second on a slow link, since the cut that waits for it would look stuck.
+    ///
+    /// - Parameter linkBytesPerSecond: what this replica gets of a full link; 0 while none is full.
+    package func fitBatches(sendBytes: Int, linkBytesPerSecond: UInt64) {
+        var bytes = (ownBatchBytes - ownBatchBytes / 4..<ownBatchBytes).contains(sendBytes) ? sendBytes : ownBatchBytes
+        if linkBytesPerSecond > 0 {
+            bytes = min(bytes, max(2 * Limits.pageBytes, Int(clamping: linkBytesPerSecond / 10)))
+        }
+        bytes -= bytes % Limits.pageBytes
+        if filledBytes.load(ordering: .relaxed) != bytes { filledBytes.store(bytes, ordering: .relaxed) }
+    }
 
     /// Takes a free buffer of the class, held by nobody yet; the caller holds it at once.
     public func take(_ kind: BufferClass) -> UInt32? {

@@ -3,7 +3,7 @@
 import TriremeCore
 
 /// A message leaves through `write`; a batch is then ``cut(_:header:payload:offset:fragmentHeaders:append:)`` once for each
-/// destination. Everything arrives through ``receive(_:from:free:spare:isPlaced:counters:)``.
+/// destination. Everything arrives through ``receive(_:joinedBytes:from:free:spare:counters:)``.
 ///
 /// All memory is the caller's, and nothing is allocated after `init`. A batch's payload is copied only to assemble it.
 public struct Framing: ~Copyable {
@@ -30,8 +30,8 @@ public struct Framing: ~Copyable {
         case control(DatagramKind, from: ReplicaID, body: UnsafeRawBufferPointer)
         /// Its frame is at the start of the bytes that were passed in.
         case batch(Batch)
-        /// The fragment that completes a batch carries it, and the buffer then belongs to the caller.
-        case fragment(from: ReplicaID, completes: (batch: Batch, buffer: ProvidedBuffer)?, header: FragmentHeader)
+        /// One fragment, or several in a row. Those that complete a batch carry it, and the buffer then belongs to the caller.
+        case fragment(from: ReplicaID, completes: (batch: Batch, buffer: ProvidedBuffer)?, run: FragmentRun)
         /// It concerns the encryption alone. The caller sends the answer to where the greeting came from.
         case greeting(answer: DueGreeting?)
         /// Names a member, but does not come from its address. Only an intact membership is passed on, since it may
@@ -160,15 +160,16 @@ public struct Framing: ~Copyable {
     ///
     /// - Parameters:
     ///   - datagram: not empty. An encrypted message is decrypted in place. A plain one is changed and restored while checksums are computed.
+    ///   - joinedBytes: of further datagrams of the same length, which lie right behind this one. A fragment takes along those that continue it.
     ///   - source: the sender's address.
     ///   - free: buffers to assemble batches in.
     ///   - spare: is pushed onto `free` if, and only if, the result is a fragment. It may hold the datagram itself.
-    ///   - isPlaced: the datagram is a plain fragment without its slice, which is where ``place(forRun:bytes:from:free:counters:)`` has said.
     ///   - counters: get the outcome of assembly, which the result does not show. The caller counts the rest.
     /// - Returns: the message and the bytes that it used. A refusal other than a replay uses all: its length cannot be trusted.
     public mutating func receive(
-        _ datagram: UnsafeMutableRawBufferPointer, from source: IPAddress, free: inout BufferStack,
-        spare: ProvidedBuffer? = nil, isPlaced: Bool = false, counters: inout TransportCounters
+        _ datagram: UnsafeMutableRawBufferPointer, joinedBytes: Int = 0, from source: IPAddress,
+        free: inout BufferStack,
+        spare: ProvidedBuffer? = nil, counters: inout TransportCounters
     ) -> (message: Message, bytes: Int) {
         let view = UnsafeRawBufferPointer(datagram)
         guard datagram.count >= Limits.datagramHeaderBytes else {
@@ -176,8 +177,12 @@ public struct Framing: ~Copyable {
         }
         let isEncrypted = EncryptedMessage.secret(of: view.bytes) != 0
         guard isEncrypted || encryption?.isRequired == true else {
-            return receivePlain(
-                datagram, from: source, free: &free, spare: spare, isPlaced: isPlaced, counters: &counters)
+            var result = receivePlain(datagram, from: source, free: &free, spare: spare, counters: &counters)
+            guard joinedBytes > 0 else { return result }
+            result.bytes += extend(&result.message, &free, &counters) {
+                $0.extend(after: datagram, joinedBytes: joinedBytes, into: $1)
+            }
+            return result
         }
         let sender = ReplicaID(DatagramHeader.sender(view.bytes))
         func refuse(_ reason: Refusal) -> (Message, Int) { (.refused(reason, claims: sender), datagram.count) }
@@ -205,15 +210,34 @@ public struct Framing: ~Copyable {
                 datagram.count
             )
         }
-        let result = receivePlain(message.restore(), from: source, free: &free, spare: spare, counters: &counters)
+        let successors = joinedBytes > 0 && whole == datagram.count ? encryption.successors(of: message) : nil
+        var result = receivePlain(message.restore(), from: source, free: &free, spare: spare, counters: &counters)
             .message
-        return (result, whole)
+        guard let successors else { return (result, whole) }
+        let taken = extend(&result, &free, &counters) {
+            $0.extend(after: datagram, joinedBytes: joinedBytes, into: $1, decryptingWith: successors)
+        }
+        return (result, whole + taken)
+    }
+
+    /// Lets `take` add further datagrams to a fragment that has left its frame incomplete. Returns their bytes.
+    @inline(__always) private mutating func extend(
+        _ message: inout Message, _ free: inout BufferStack, _ counters: inout TransportCounters,
+        take: (inout FragmentRun, _ vacancy: UnsafeMutableRawBufferPointer) -> Int
+    ) -> Int {
+        guard case .fragment(let from, nil, var run) = message, let vacancy = assembler.vacancy(after: run.first),
+            case let taken = take(&run, vacancy), taken > 0
+        else { return 0 }
+        let whole = assembler.acceptRest(of: run, counters: &counters).flatMap {
+            verify($0, of: run.first, &free, &counters)
+        }
+        message = .fragment(from: from, completes: whole, run: run)
+        return taken
     }
 
     private mutating func receivePlain(
         _ datagram: UnsafeMutableRawBufferPointer, from source: IPAddress, free: inout BufferStack,
-        spare: ProvidedBuffer?,
-        isPlaced: Bool = false, counters: inout TransportCounters
+        spare: ProvidedBuffer?, counters: inout TransportCounters
     ) -> (message: Message, bytes: Int) {
         let (bytes, view) = (datagram.baseAddress!, UnsafeRawBufferPointer(datagram))
         let count = DatagramHeader.messageBytes(view.bytes)
@@ -225,29 +249,16 @@ public struct Framing: ~Copyable {
             return (.batch(Batch(batch, from: from, header: view.bytes)), count)
         case .fragment(let fragment, let from):
             if let spare { free.push(spare) }
-            let whole = assemble(fragment, isPlaced ? nil : bytes + WireFormat.fragmentHeaderBytes, &free, &counters)
-            return (.fragment(from: from, completes: whole, header: fragment), count)
+            let frame = assembler.accept(
+                fragment, slice: bytes + WireFormat.fragmentHeaderBytes, free: &free, counters: &counters)
+            let whole = frame.flatMap { verify($0, of: fragment, &free, &counters) }
+            return (.fragment(from: from, completes: whole, run: FragmentRun(fragment)), count)
         case .refused(.address):
             let sender = ReplicaID(DatagramHeader.sender(view.bytes))
             return (.unknownSender(claims: sender, membership: membership(in: bytes, count)), count)
         case .refused(let reason):
             return (.refused(reason, claims: ReplicaID(DatagramHeader.sender(view.bytes))), datagram.count)
         }
-    }
-
-    /// Where the slices of joined datagrams belong, if the first one is a member's plain fragment and the others continue it.
-    ///
-    /// - Parameters:
-    ///   - first: the first datagram. Only its header has to be there.
-    ///   - bytes: of all slices.
-    mutating func place(
-        forRun first: UnsafeMutableRawBufferPointer, bytes: Int, from source: IPAddress, free: inout BufferStack,
-        counters: inout TransportCounters
-    ) -> UnsafeMutableRawPointer? {
-        guard FragmentHeader.isPlain(UnsafeRawBufferPointer(first).bytes), encryption?.isRequired != true,
-            case .fragment(let fragment, _) = verifier.verify(first.baseAddress!, count: first.count, from: source)
-        else { return nil }
-        return assembler.place(for: fragment, bytes: bytes, free: &free, counters: &counters)
     }
 
     /// Frees the buffers of batches that nobody completes. Call it in each turn.
@@ -264,12 +275,11 @@ public struct Framing: ~Copyable {
     }
 
     /// A fragment's checksum does not cover its slice, so the frame is verified once it is whole.
-    private mutating func assemble(
-        _ fragment: FragmentHeader, _ slice: UnsafeRawPointer?, _ free: inout BufferStack,
+    private func verify(
+        _ frame: (buffer: ProvidedBuffer, frameBytes: Int), of fragment: FragmentHeader, _ free: inout BufferStack,
         _ counters: inout TransportCounters
     ) -> (batch: Batch, buffer: ProvidedBuffer)? {
-        guard let (buffer, frameBytes) = assembler.accept(fragment, slice: slice, free: &free, counters: &counters)
-        else { return nil }
+        let (buffer, frameBytes) = frame
         switch verifier.verify(buffer.address, count: frameBytes) {
         case .batch(let batch, let from)
         where batch.lane == fragment.lane && batch.generation == fragment.generation

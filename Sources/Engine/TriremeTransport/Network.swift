@@ -52,6 +52,8 @@ public protocol Network: ~Copyable {
     mutating func pace(by terms: PacingTerms)
     /// Set while this network repairs and paces single packets: from ``Versions/receiptLevel`` on, between hosts.
     var packets: PacketTransport? { get }
+    /// The most bytes of a frame that leave in one system call.
+    var sendBytes: Int { get }
     /// Sends a batch to the next member of a ring. Unlike a repair, it does not give way to other batches.
     mutating func pass(_ batch: BatchDescriptor, payload: UnsafeRawPointer, to: ReplicaID, token: UInt32)
     /// The turn has sent its batches and its status. Receipts join that status, and catch-up gets what is free.
@@ -71,6 +73,7 @@ extension Network where Self: ~Copyable {
     public mutating func flush() {}
     public mutating func pace(by terms: PacingTerms) {}
     public var packets: PacketTransport? { nil }
+    public var sendBytes: Int { .max }
     public mutating func pass(_ batch: BatchDescriptor, payload: UnsafeRawPointer, to: ReplicaID, token: UInt32) {
         send(batch, payload: payload, to: to, token: token)
     }

@@ -87,8 +87,6 @@ public struct TransportCounters: Sendable {
     public var assembliesAbandoned: UInt64 = 0
     /// Batches that were copied once on the way in (assembled, or by unicast); all others were handed up in place.
     public var batchesCopied: UInt64 = 0
-    /// System calls that read a socket directly, without the ring.
-    public var directReceives: UInt64 = 0
     /// Multishot receives that ended because no buffer was provided.
     public var receiveBuffersExhausted: UInt64 = 0
     public var receiveErrors: UInt64 = 0

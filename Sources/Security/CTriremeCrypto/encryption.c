@@ -51,28 +51,24 @@ void trm_key_derive(trm_key *key, const void *secret, size_t secret_bytes, const
 }
 
 void trm_encrypt(const trm_key *key, uint64_t nonce, const void *open, size_t open_bytes, trm_piece first,
-                 trm_piece second, trm_piece third, void *tag) {
+                 trm_piece second, void *tag) {
     uint8_t bytes[NONCE_BYTES];
     spell_nonce(bytes, nonce);
-    const trm_piece pieces[] = {first, second, third};
-    CRYPTO_IOVEC text[3] = {0};
-    size_t count = 0;
-    for (size_t index = 0; index < 3; index++) {
-        if (pieces[index].bytes == 0) continue;
-        text[count++] = (CRYPTO_IOVEC){.out = pieces[index].out, .in = pieces[index].in, .len = pieces[index].bytes};
-    }
+    const CRYPTO_IOVEC text[] = {{.out = first.out, .in = first.in, .len = first.bytes},
+                                 {.out = second.out, .in = second.in, .len = second.bytes}};
+    const size_t count = second.bytes > 0 ? 2 : 1;
     const CRYPTO_IVEC authenticated = {.in = open, .len = open_bytes};
     size_t tag_bytes;
     must(EVP_AEAD_CTX_sealv(&key->context, text, count, tag, &tag_bytes, TRM_TAG_BYTES, bytes, sizeof bytes,
                             &authenticated, 1));
 }
 
-bool trm_decrypt(const trm_key *key, uint64_t nonce, const void *open, size_t open_bytes, void *text,
-                 size_t text_bytes, const void *tag) {
+bool trm_decrypt(const trm_key *key, uint64_t nonce, const void *open, size_t open_bytes, trm_piece text,
+                 const void *tag) {
     uint8_t bytes[NONCE_BYTES];
     spell_nonce(bytes, nonce);
-    if (EVP_AEAD_CTX_open_gather(&key->context, text, bytes, sizeof bytes, text, text_bytes, tag, TRM_TAG_BYTES, open,
-                                 open_bytes)) {
+    if (EVP_AEAD_CTX_open_gather(&key->context, text.out, bytes, sizeof bytes, text.in, text.bytes, tag, TRM_TAG_BYTES,
+                                 open, open_bytes)) {
         return true;
     }
     // TLS on the same thread would take the queued error for its own.

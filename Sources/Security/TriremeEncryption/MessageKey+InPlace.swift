@@ -7,7 +7,7 @@ extension MessageKey {
         precondition(message.count >= Cryptography.tagBytes)
         let text = UnsafeMutableRawBufferPointer(rebasing: message.dropLast(Cryptography.tagBytes))
         encrypt(
-            nonce: nonce, open: open, CipherPiece(inPlace: text), .empty, .empty, tag: message.baseAddress! + text.count
+            nonce: nonce, open: open, CipherPiece(inPlace: text), .empty, tag: message.baseAddress! + text.count
         )
     }
 
@@ -16,6 +16,7 @@ extension MessageKey {
     {
         guard message.count >= Cryptography.tagBytes else { return false }
         let text = UnsafeMutableRawBufferPointer(rebasing: message.dropLast(Cryptography.tagBytes))
-        return decrypt(nonce: nonce, open: open, text: text, tag: message.baseAddress! + text.count)
+        return decrypt(
+            nonce: nonce, open: open, text: CipherPiece(inPlace: text), tag: message.baseAddress! + text.count)
     }
 }

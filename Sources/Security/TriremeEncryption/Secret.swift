@@ -77,18 +77,17 @@ private final class DerivedKey: MessageKey {
     }
 
     func encrypt(
-        nonce: UInt64, open: UnsafeRawBufferPointer, _ first: CipherPiece, _ second: CipherPiece, _ third: CipherPiece,
+        nonce: UInt64, open: UnsafeRawBufferPointer, _ first: CipherPiece, _ second: CipherPiece,
         tag: UnsafeMutableRawPointer
     ) {
-        func piece(_ piece: CipherPiece) -> trm_piece {
-            trm_piece(out: piece.target, in: piece.source, bytes: piece.count)
-        }
-        trm_encrypt(key, nonce, open.baseAddress, open.count, piece(first), piece(second), piece(third), tag)
+        trm_encrypt(key, nonce, open.baseAddress, open.count, trm_piece(first), trm_piece(second), tag)
     }
 
-    func decrypt(
-        nonce: UInt64, open: UnsafeRawBufferPointer, text: UnsafeMutableRawBufferPointer, tag: UnsafeRawPointer
-    ) -> Bool {
-        trm_decrypt(key, nonce, open.baseAddress, open.count, text.baseAddress, text.count, tag)
+    func decrypt(nonce: UInt64, open: UnsafeRawBufferPointer, text: CipherPiece, tag: UnsafeRawPointer) -> Bool {
+        trm_decrypt(key, nonce, open.baseAddress, open.count, trm_piece(text), tag)
     }
+}
+
+extension trm_piece {
+    fileprivate init(_ piece: CipherPiece) { self.init(out: piece.target, in: piece.source, bytes: piece.count) }
 }

@@ -252,10 +252,6 @@ typedef struct trm_received {
 /// Returns 0, or -EBADMSG when the buffer is shorter than the prefix of its shape.
 int trm_receive_parse(void *buffer, uint32_t bytes, uint32_t shape, trm_received *out);
 
-/// Receives one datagram, or several that the kernel joined, into `pieces`: one system call, which never waits. With `peeks` they stay in the
-/// socket. `payload_bytes` also counts what the pieces had no room for. Returns 0, or -errno: -EAGAIN for an empty socket.
-int trm_receive_now(int descriptor, struct iovec *pieces, unsigned count, bool peeks, trm_received *out);
-
 TRM_ASSUME_NONNULL_END
 
 #endif

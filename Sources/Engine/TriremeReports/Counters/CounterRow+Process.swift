@@ -28,7 +28,7 @@ extension CounterRow {
     ]
     static let system: [CounterRow] = [
         CounterRow("systemCalls", "System calls of the reactor's thread.") {
-            $0.ring.enter_calls &+ $0.network.directReceives &+ $0.systemCalls
+            $0.ring.enter_calls &+ $0.systemCalls
         },
         CounterRow(
             "sparedCalls", "System calls that the reactor avoided by reading memory that it shares with the kernel."

@@ -35,6 +35,8 @@ package struct BatchRepair {
     private static var firstWaitNanoseconds: UInt64 { 400_000 }
     /// The longest usual pause between two packets of a batch.
     private static var arrivingNanoseconds: UInt64 { 5_000_000 }
+    /// The same for a link that several senders fill. They all pause while they drain its queue.
+    private static var idleLinkNanoseconds: UInt64 { 25_000_000 }
     /// A member counts as sending for so long after its last packet.
     private static var sendingNanoseconds: UInt64 { 100_000_000 }
 
@@ -95,12 +97,10 @@ package struct BatchRepair {
                 after: Self.firstWaitNanoseconds + core.randomWait(Self.firstWaitNanoseconds)
                     + network.patienceNanoseconds)
             guard let due = asks[index].dueAt, due <= now else { continue }
-            // The batch is arriving, and its sender repeats what gets lost of it.
-            if let last = network.packets?.lastFragment(of: lane),
-                last.sequence - min(last.sequence, 1) == core.lanes.track(lane, gap)?.appended,
-                now < last.at + Self.arrivingNanoseconds
+            if let packets = network.packets, case let end = queuedUntil(lane, gap, packets, batches.early, core, now),
+                now < end
             {
-                asks[index].putOff(until: last.at + Self.arrivingNanoseconds)
+                asks[index].putOff(until: end)
                 continue
             }
             let (attempt, isAlongRing) = (asks[index].attempts, ring.carries(lane, core: core, now: now))
@@ -128,6 +128,32 @@ package struct BatchRepair {
             let most = min(128 * retryNanoseconds, core.timeouts.stuck / 4)
             asks[index].asked(now: now, wait: core.randomWait(about: wait), most: most, roundTrip: roundTrip)
         }
+    }
+
+    /// Until when the next batch of a lane's oldest gap counts as queued. Its sender repeats what gets lost of it, and would ignore a request.
+    private func queuedUntil(
+        _ lane: ReplicaID, _ generation: Generation, _ packets: PacketTransport, _ early: borrowing EarlyBatches,
+        _ core: borrowing ReplicaCore, _ now: UInt64
+    ) -> UInt64 {
+        let (last, next) = (packets.lastPacket(of: lane), (core.lanes.track(lane, generation)?.appended ?? 0) + 1)
+        let (isBegun, ask) = (last.isIncomplete(next), asks[lane.index])
+        let isArriving = isBegun && last.sequence == next
+        let soon = isArriving ? last.at + Self.arrivingNanoseconds : 0
+        guard isArriving || ask.attempts == 0, now < last.at + Self.sendingNanoseconds,
+            core.membership.others.subtracting(packets.excludingOrigins).contains(lane),
+            case let owner = core.status(of: lane), owner.pointee.number.generation == generation,
+            owner.pointee.sentSequence < next + UInt64(PacketTransport.heldBatches),
+            core.timeouts.isOnTime(lane, now: now)
+        else { return soon }
+        if !isArriving {
+            guard isBegun || last.sequence < next && !early.holds(lane, generation, next + 1) else { return 0 }
+            // It has left its owner, so only a switch's queue can hold it or its repeated packets.
+            if isBegun || core.learner.committed[lane.index].sequence >= next {
+                return ask.startedAt + Self.arrivingNanoseconds
+            }
+        }
+        // A status tells of a batch when it is sealed. The batch may then wait for its owner's window, or behind other lanes' packets.
+        return min(packets.lastPacketAt + Self.idleLinkNanoseconds, last.at + Self.sendingNanoseconds)
     }
 
     /// The lowest generation of a lane in which something is missing that is needed.

@@ -101,7 +101,7 @@ struct CatchUpReceiver: ~Copyable {
         guard inbox.stream != 0, stalls.slot != core.executor.slot || stalls.count < 2, let packets else {
             return false
         }
-        return now < packets.lastFragment(of: ReplicaID(Limits.snapshotLane)).at + Self.pullNanoseconds
+        return now < packets.lastPacket(of: ReplicaID(Limits.snapshotLane)).at + Self.pullNanoseconds
     }
 
     private mutating func note(isNear: Bool, _ now: UInt64) {

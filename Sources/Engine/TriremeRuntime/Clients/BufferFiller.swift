@@ -13,7 +13,8 @@ struct BufferFiller {
     /// The length of all commands in the open buffer as long as they can be packed, else 0. For commands that
     /// come one by one, the next buffer begins packed if those in the last one could be; so does the first.
     private var stride = 8
-    /// Bytes of the open buffer that its table of envelopes leaves for commands.
+    /// The bytes at which the open buffer is full, and those of them that its table of envelopes leaves for commands.
+    private var fullBytes: Int = 0
     private var room = 0
     private var table = RunWriter()
 
@@ -62,7 +63,7 @@ struct BufferFiller {
             table.add(envelopes[place], first: first &+ place, count: 1, end: end)
             state |= Self.marks(of: envelopes[place])
         }
-        (self.table, room) = (table, port.pool.payloadBytes - table.byteCount)
+        (self.table, room) = (table, fullBytes - table.byteCount)
         publish(count, footprint: count * length, nil, in: buffer, port)
         return count
     }
@@ -85,7 +86,7 @@ struct BufferFiller {
         _ command: UnsafeRawBufferPointer, _ envelope: Envelope?, to port: ClientPort
     ) -> Bool {
         while true {
-            guard let buffer = open ?? takeBuffer(port) else { return false }
+            guard let buffer = open ?? takeBuffer(port, commandBytes: command.count) else { return false }
             let length = OpenWord.length(state)
             let count = OpenWord.count(state)
             var wasPacked = state & OpenWord.packed != 0
@@ -140,7 +141,7 @@ struct BufferFiller {
         guard PackedCommands.stride(length) == length else { return nil }
         let reserve = RunWriter.reserveBytes(for: envelope)
         while true {
-            guard let buffer = open ?? takeBuffer(port) else { return 0 }
+            guard let buffer = open ?? takeBuffer(port, commandBytes: length) else { return 0 }
             let used = OpenWord.length(state)
             guard used == 0 || state & OpenWord.packed != 0 && stride == length else { return nil }
             let count = min(bytes, room - reserve - used) / length
@@ -165,7 +166,7 @@ struct BufferFiller {
         -> Bool
     {
         close(port)
-        guard let buffer = takeBuffer(port) else { return false }
+        guard let buffer = takeBuffer(port, commandBytes: command.count) else { return false }
         LargeCommand(command, envelope).store(in: port.pool.payload(buffer))
         state |= OpenWord.large | OpenWord.sealed | (envelope.hasLocalDeadline ? OpenWord.localDeadlines : 0)
         state += OpenWord.commands(1, footprint: 0)
@@ -183,7 +184,7 @@ struct BufferFiller {
         let first = OpenWord.count(state)
         if let envelope {
             table.add(envelope, first: first, count: count, end: port.pool.payload(buffer) + port.pool.payloadBytes)
-            room = port.pool.payloadBytes - table.byteCount
+            room = fullBytes - table.byteCount
             state |= Self.marks(of: envelope)
         }
         state += OpenWord.commands(count, footprint: footprint)
@@ -201,7 +202,7 @@ struct BufferFiller {
         return isMine
     }
 
-    private mutating func takeBuffer(_ port: ClientPort) -> UInt32? {
+    private mutating func takeBuffer(_ port: ClientPort, commandBytes: Int) -> UInt32? {
         for place in 0..<ClientPort.buffers where trm_load_relaxed_u64(port.ready + place) != 0 {
             let next = trm_exchange_u64(port.ready + place, 0)
             guard next != 0 else { continue }
@@ -209,7 +210,8 @@ struct BufferFiller {
             state = trm_load_acquire_u64(port.word(buffer))
             uses += 1
             trm_store_release_u64(port.current, uses << 32 | next)
-            (open, room, table) = (buffer, port.pool.payloadBytes, RunWriter())
+            fullBytes = port.pool.fullPayloadBytes(commandBytes: commandBytes)
+            (open, room, table) = (buffer, fullBytes, RunWriter())
             return buffer
         }
         return nil

@@ -357,7 +357,7 @@ struct SnapshotFetcher: ~Copyable {
             if let packets = network.packets {
                 dueAt = max(
                     dueAt,
-                    packets.lastFragment(of: ReplicaID(Limits.snapshotLane)).at + pullTimeout(core) + 3
+                    packets.lastPacket(of: ReplicaID(Limits.snapshotLane)).at + pullTimeout(core) + 3
                         * core.timeouts.roundTrip(to: donor))
                 // The pieces wait behind the batches that were requested before.
                 if isOptional { dueAt = max(dueAt, shortcut.lastArrivalAt + 4 * pullTimeout(core)) }

@@ -15,6 +15,8 @@ package final class DatagramEncryption {
 
     private struct Agreement {
         let channel: KeyChannel
+        /// The channel's. Each message looks for it, and to read it there would count references.
+        let number: UInt16
         /// Members that confirm the secret, one bit each, and when each confirmation ends.
         var confirming: UInt16 = 0
         var confirmedUntil: InlineArray<16, UInt64> = InlineArray(repeating: 0)
@@ -93,6 +95,12 @@ package final class DatagramEncryption {
         return agreements[place].channel.decrypt(message, from: source, now: now)
     }
 
+    /// For a message that was just decrypted; `nil` unless it is a fragment.
+    func successors(of message: EncryptedMessage) -> KeyChannel.Successors? {
+        guard message.kind == DatagramKind.fragment.rawValue, let place = place(of: message.secret) else { return nil }
+        return agreements[place].channel.successors(of: message)
+    }
+
     /// Takes a decrypted greeting. Returns the answer, if it needs one.
     func take(_ greeting: Greeting, in message: EncryptedMessage, from source: IPAddress, isFromItsAddress: Bool)
         -> DueGreeting?
@@ -155,7 +163,8 @@ package final class DatagramEncryption {
             return kept
                 ?? Agreement(
                     channel: KeyChannel(
-                        secret, origin: origin, address: address, salt: ring.makeSalt(), firstCounter: firstCounter))
+                        secret, origin: origin, address: address, salt: ring.makeSalt(), firstCounter: firstCounter),
+                    number: secret.number)
         }
     }
 
@@ -172,7 +181,8 @@ package final class DatagramEncryption {
     }
 
     private func place(of secret: UInt16) -> Int? {
-        agreements.indices.first { agreements[$0].channel.number == secret }
+        for place in agreements.indices where agreements[place].number == secret { return place }
+        return nil
     }
     private static func bit(_ member: ReplicaID) -> UInt16 { 1 << UInt16(member.rawValue) }
 

@@ -73,6 +73,13 @@ package struct EncryptedMessage {
         UnsafeMutableRawBufferPointer(start: bytes + Self.textOffset, count: count - Self.textOffset)
     }
 
+    /// Whether this has the same open bytes as a fragment, but for its own length and its counter.
+    @inline(__always) func isFragment(like model: RawSpan) -> Bool {
+        let view = view
+        return DatagramHeader.isAlike(view.bytes, model, payloadBytes: count - Limits.headerBytes)
+            && view.bytes.word64(32) == model.word64(32) && salt == Salt(reading: model, at: 40)
+    }
+
     /// Completes bytes 0 ..< 64, of which the common header is in place.
     func address(secret: UInt16, recipients: UInt16, source: IPAddress, salt: Salt, counter: UInt64) {
         bytes.store(secret, at: 26)

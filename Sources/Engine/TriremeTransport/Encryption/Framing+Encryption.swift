@@ -66,7 +66,7 @@ extension Framing {
         channel.encrypt(message, for: recipients, CipherPiece(inPlace: message.text))
     }
 
-    /// Encrypts a batch, whole or in fragments, while ``encrypts`` holds. The cipher's pass is the only copy.
+    /// Encrypts a batch, whole or in fragments, while ``encrypts`` holds.
     ///
     /// - Parameters:
     ///   - buffer: of ``EncryptedFrame/bytesMaximum``.
@@ -99,13 +99,12 @@ extension Framing {
             (next + text).copyMemory(from: next + common, byteCount: rest)
             (next + text + rest).initializeMemory(as: UInt8.self, repeating: 0, count: headerBytes - text - rest)
             let ofHeader = max(0, min(headerBytes - offset, slice))
-            channel.encrypt(
-                EncryptedMessage(next, count: headerBytes + slice), for: recipients,
-                CipherPiece(headerBytes - text, from: next + text, to: next + text),
-                CipherPiece(ofHeader, from: header, to: next + headerBytes),
-                CipherPiece(
-                    slice - ofHeader, from: payload + (offset + ofHeader - headerBytes),
-                    to: next + headerBytes + ofHeader))
+            // The copy takes less time than a second piece takes in the cipher.
+            if ofHeader > 0 { (next + headerBytes).copyMemory(from: header + offset, byteCount: ofHeader) }
+            (next + headerBytes + ofHeader).copyMemory(
+                from: payload + (offset + ofHeader - headerBytes), byteCount: slice - ofHeader)
+            let message = EncryptedMessage(next, count: headerBytes + slice)
+            channel.encrypt(message, for: recipients, CipherPiece(inPlace: message.text))
             offset += slice
             next += headerBytes + slice
         }

@@ -31,7 +31,8 @@ private struct StreamKey {
     }
 
     func decrypts(_ message: EncryptedMessage) -> Bool {
-        key.decrypt(nonce: message.counter, open: message.open, text: message.text, tag: message.tag)
+        key.decrypt(
+            nonce: message.counter, open: message.open, text: CipherPiece(inPlace: message.text), tag: message.tag)
     }
 }
 
@@ -96,8 +97,7 @@ final class KeyChannel {
 
     /// Encrypts a message whose common header is in place. The pieces together fill its text.
     func encrypt(
-        _ message: EncryptedMessage, for recipients: UInt16, _ first: CipherPiece, _ second: CipherPiece = .empty,
-        _ third: CipherPiece = .empty
+        _ message: EncryptedMessage, for recipients: UInt16, _ first: CipherPiece, _ second: CipherPiece = .empty
     ) {
         let stream = DatagramHeader.isOfBatch(kind: message.kind) ? 1 : 0
         let counter = counters[stream]
@@ -106,7 +106,7 @@ final class KeyChannel {
             ownKeys[stream].derive(origin, sender: origin.me, at: address, salt: salt, counter: counter)
         }
         message.address(secret: number, recipients: recipients, source: address, salt: salt, counter: counter)
-        ownKeys[stream].key.encrypt(nonce: counter, open: message.open, first, second, third, tag: message.tag)
+        ownKeys[stream].key.encrypt(nonce: counter, open: message.open, first, second, tag: message.tag)
     }
 
     /// The challenge of the start that was heard last at the member's address.
@@ -149,6 +149,47 @@ final class KeyChannel {
         start.windows[stream].accept(counter)
         start.heardAt = now
         return nil
+    }
+
+    /// Decrypts the fragments that a sender has encrypted right after one that was accepted. They share its key, which so is looked up once.
+    struct Successors {
+        private let start: Start
+        private let key: any MessageKey
+        /// The open bytes of the accepted fragment.
+        private let model: InlineArray<8, UInt64>
+        private var counter: UInt64
+
+        /// `nil` for a late message, whose key is not kept.
+        fileprivate init?(of message: EncryptedMessage, from start: Start) {
+            guard message.counter >> 63 == 1, start.keys[1].stage == StreamKey.stage(of: message.counter) else {
+                return nil
+            }
+            (self.start, key, counter) = (start, start.keys[1].key, message.counter)
+            model = message.bytes.loadUnaligned(as: InlineArray<8, UInt64>.self)
+        }
+
+        /// Decrypts a message to `target`, and accepts it if it is the next one, authentic and wanted. The message itself stays as it is.
+        /// So one that is not accepted here changes nothing, and can still be decrypted by itself.
+        @inline(__always) mutating func decrypt(
+            _ message: EncryptedMessage, to target: UnsafeMutableRawPointer, acceptingIf isWanted: () -> Bool
+        ) -> Bool {
+            let next = counter &+ 1
+            guard message.counter == next, StreamKey.stage(of: next) == StreamKey.stage(of: counter),
+                message.isFragment(like: model.span.bytes), start.windows[1].isNew(next)
+            else { return false }
+            let text = CipherPiece(message.text.count, from: message.text.baseAddress, to: target)
+            guard key.decrypt(nonce: next, open: message.open, text: text, tag: message.tag), isWanted() else {
+                return false
+            }
+            start.windows[1].accept(next)
+            counter = next
+            return true
+        }
+    }
+
+    /// For a fragment that ``decrypt(_:from:now:)`` has just accepted, before it is restored.
+    func successors(of message: EncryptedMessage) -> Successors? {
+        start(of: message.sender, message.salt).flatMap { Successors(of: message, from: $0) }
     }
 
     private func decryptsOnTrial(_ message: EncryptedMessage, from source: IPAddress) -> Bool {

@@ -36,11 +36,9 @@ package protocol MessageKey: AnyObject {
     ///
     /// - Parameter open: bytes that stay readable, and that the tag covers too.
     func encrypt(
-        nonce: UInt64, open: UnsafeRawBufferPointer, _ first: CipherPiece, _ second: CipherPiece, _ third: CipherPiece,
+        nonce: UInt64, open: UnsafeRawBufferPointer, _ first: CipherPiece, _ second: CipherPiece,
         tag: UnsafeMutableRawPointer)
 
-    /// Decrypts in place. Returns false if anything was changed; `text` is then of no use.
-    func decrypt(
-        nonce: UInt64, open: UnsafeRawBufferPointer, text: UnsafeMutableRawBufferPointer, tag: UnsafeRawPointer
-    ) -> Bool
+    /// Returns false if anything was changed; the text's target is then of no use.
+    func decrypt(nonce: UInt64, open: UnsafeRawBufferPointer, text: CipherPiece, tag: UnsafeRawPointer) -> Bool
 }

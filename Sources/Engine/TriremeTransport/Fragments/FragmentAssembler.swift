@@ -1,4 +1,4 @@
-// Puts slices of frames together in a provided buffer, by one copy unless the kernel has put them there. Slices may come in any
+// Puts slices of frames together in a provided buffer, by one copy. Slices may come in any
 // order, twice, and cut for different MTUs. Memory is fixed: some slots per lane, each holding one buffer while its frame is incomplete.
 import TriremeCore
 
@@ -12,7 +12,6 @@ public struct FragmentAssembler: ~Copyable {
         var cellsMissing = 0
         /// When a slice last added something, in accepted fragments.
         var touched: UInt64 = 0
-        var wasCopied: Bool = false
         var buffer: ProvidedBuffer
         var cells: InlineArray<16, UInt64> = InlineArray(repeating: 0)
 
@@ -45,10 +44,8 @@ public struct FragmentAssembler: ~Copyable {
 
     /// Takes one verified fragment. Returns the buffer and the frame's length when it made a frame whole; the frame
     /// itself is not verified yet. Cost: one copy of the slice.
-    ///
-    /// - Parameter slice: `nil` if it already is where ``place(for:bytes:free:counters:)`` has said.
     public mutating func accept(
-        _ fragment: FragmentHeader, slice: UnsafeRawPointer?, free: inout BufferStack, counters: inout TransportCounters
+        _ fragment: FragmentHeader, slice: UnsafeRawPointer, free: inout BufferStack, counters: inout TransportCounters
     ) -> (buffer: ProvidedBuffer, frameBytes: Int)? {
         let cell = FragmentPlan.cellBytes
         let isLast = fragment.offset + fragment.sliceBytes == fragment.frameBytes
@@ -71,33 +68,56 @@ public struct FragmentAssembler: ~Copyable {
             counters.duplicateFragments &+= 1
             return nil
         }
+        (slot.pointee.buffer.address + fragment.offset).copyMemory(from: slice, byteCount: fragment.sliceBytes)
+        return add(cells: new, to: slot, counters: &counters)
+    }
+
+    private mutating func add(cells: Int, to slot: UnsafeMutablePointer<Slot>, counters: inout TransportCounters)
+        -> (buffer: ProvidedBuffer, frameBytes: Int)?
+    {
         clock &+= 1
         slot.pointee.touched = clock
-        if let slice {
-            (slot.pointee.buffer.address + fragment.offset).copyMemory(from: slice, byteCount: fragment.sliceBytes)
-            slot.pointee.wasCopied = true
-        }
-        slot.pointee.cellsMissing -= new
+        slot.pointee.cellsMissing -= cells
         guard slot.pointee.cellsMissing == 0 else { return nil }
         slot.pointee.inUse = false
         counters.batchesAssembled &+= 1
-        if slot.pointee.wasCopied { counters.batchesCopied &+= 1 }
-        return (slot.pointee.buffer, fragment.frameBytes)
+        counters.batchesCopied &+= 1
+        return (slot.pointee.buffer, slot.pointee.frameBytes)
     }
 
-    /// Where so many bytes of a frame belong, from a verified fragment's offset on. `nil` if they would pass the frame's end, or overwrite
-    /// a slice that has come. The place holds until a fragment of another frame is accepted.
-    public mutating func place(
-        for fragment: FragmentHeader, bytes: Int, free: inout BufferStack, counters: inout TransportCounters
-    ) -> UnsafeMutableRawPointer? {
-        let cell = FragmentPlan.cellBytes
-        guard fragment.offset % cell == 0, fragment.offset + bytes <= fragment.frameBytes,
-            let index = slot(for: fragment, free: &free, counters: &counters),
-            slots[index].frameBytes == fragment.frameBytes
+    /// The bytes of a frame that follow the fragment which was accepted last, as far as no slice has come for them. The caller may write there.
+    func vacancy(after fragment: FragmentHeader) -> UnsafeMutableRawBufferPointer? {
+        let (slot, cell, start) = (
+            latestSlot(of: fragment.lane), FragmentPlan.cellBytes, fragment.offset + fragment.sliceBytes
+        )
+        guard slot.pointee.inUse, slot.pointee.holds(fragment), slot.pointee.frameBytes == fragment.frameBytes,
+            start % cell == 0, start < fragment.frameBytes
         else { return nil }
-        let (first, last) = (fragment.offset / cell, (fragment.offset + bytes - 1) / cell)
-        var trial = slots[index]
-        return mark(&trial, first: first, last: last) > last - first ? trial.buffer.address + fragment.offset : nil
+        var end = fragment.frameBytes
+        for word in start / cell / 64..<slot.pointee.cells.count {
+            let come = slot.pointee.cells[word] & (word == start / cell / 64 ? .max << (start / cell % 64) : .max)
+            guard come != 0 else { continue }
+            end = (64 * word + come.trailingZeroBitCount) * cell
+            break
+        }
+        return UnsafeMutableRawBufferPointer(start: slot.pointee.buffer.address + start, count: end - start)
+    }
+
+    /// Takes the slices that a run has put into the ``vacancy(after:)`` of its first fragment. Returns what ``accept(_:slice:free:counters:)`` does.
+    mutating func acceptRest(of run: FragmentRun, counters: inout TransportCounters)
+        -> (buffer: ProvidedBuffer, frameBytes: Int)?
+    {
+        let (slot, cell) = (latestSlot(of: run.first.lane), FragmentPlan.cellBytes)
+        let (first, last) = (
+            (run.first.offset + run.first.sliceBytes) / cell, (run.first.offset + run.bytes - 1) / cell
+        )
+        let new = mark(&slot.pointee, first: first, last: last)
+        precondition(slot.pointee.inUse && new == last - first + 1, "a run has left its vacancy")
+        return add(cells: new, to: slot, counters: &counters)
+    }
+
+    private func latestSlot(of lane: ReplicaID) -> UnsafeMutablePointer<Slot> {
+        slots + lane.index * slotsPerLane + latestOfLane[lane.index]
     }
 
     /// The slot of the fragment's frame; a new one if it is the frame's first fragment, at the cost of the lane's
@@ -135,7 +155,6 @@ public struct FragmentAssembler: ~Copyable {
         slots[chosen].frameBytes = fragment.frameBytes
         slots[chosen].cellsMissing = (fragment.frameBytes + FragmentPlan.cellBytes - 1) / FragmentPlan.cellBytes
         slots[chosen].buffer = buffer
-        slots[chosen].wasCopied = false
         slots[chosen].cells = InlineArray(repeating: 0)
         return chosen
     }

@@ -21,6 +21,11 @@ struct CongestionWindow {
     /// A paced run has what the path carries in this time. Timers are not much more exact.
     private static var runNanoseconds: UInt64 { 50_000 }
 
+    /// Random loss does not take the window below this. One batch can then leave whole while the one before is repaired.
+    private static var wholeBatchesBytes: Int { 2 * Limits.batchBytesMaximum }
+    /// Two batches take a little less at 1 Gbit/s. A longer queue may be what loses the packets.
+    private static var strayQueueNanoseconds: Double { 1_200_000 }
+
     /// A longer route multiplies the window by at most this, which bounds the harm of a mistake.
     private static var routeGrowthMaximum: Double { 8 }
 
@@ -54,6 +59,7 @@ struct CongestionWindow {
     private var lossyUntil: UInt64 = 0
     private var losesMuchUntil: UInt64 = 0
     var gap: PacketGap = PacketGap()
+    var spread: LossSpread = LossSpread()
     private(set) var pausedUntil: UInt64 = 0
 
     var bytes: Int { max(2 * packetBytes, min(size, delay.drain.limitBytes ?? size)) }
@@ -69,6 +75,7 @@ struct CongestionWindow {
         let paced = Int(min(Double(Self.runNanoseconds) / nanosecondsPerByte, Double(bytes)))
         return min(bytes / 2, max(4 * packetBytes, paced))
     }
+    var holdsWholeBatches: Bool { bytes >= Self.wholeBatchesBytes }
     func losesMuch(now: UInt64) -> Bool { now < losesMuchUntil }
     private var nanosecondsPerByte: Double { max(1, delay.leastRoundTrip) / (1.25 * Double(bytes)) }
 
@@ -115,11 +122,21 @@ struct CongestionWindow {
         guard isUsed || loss > Self.heavyLoss / 4 else { return }
         noteCongestion(isOverload: loss > Self.heavyLoss / 2, now: now)
         guard sentAt > cutAt else { return }
-        (cutAt, lossyUntil) = (now, congestedUntil)
+        cutAt = now
+        guard !isStray(loss: loss, now: now) else {
+            size = min(size, max(size * 7 / 10, floor(loss: loss), Self.wholeBatchesBytes))
+            return
+        }
+        lossyUntil = congestedUntil
         if loss > Self.heavyLoss, size <= 2 * packetBytes {
             gap.widen(toAtLeast: UInt64(delay.base / 2))
         }
         size = min(size, max(size * 7 / 10, floor(loss: loss)))
+    }
+    /// Whether a loss is rare and random, on a path whose queue is short. Smaller sends would then only cost more receipts and turns.
+    private func isStray(loss: Double, now: UInt64) -> Bool {
+        loss < Self.heavyLoss / 2 && spread.isRandom(now: now)
+            && delay.meanQueue < Self.strayQueueNanoseconds
     }
     private mutating func noteCongestion(isOverload: Bool, now: UInt64) {
         congestedUntil = now + 1_000_000_000 + 16 * UInt64(delay.base)
@@ -167,7 +184,9 @@ struct CongestionWindow {
         if queue > target / 2 { noteCongestion(isOverload: true, now: now) }
         if queue > target {
             size = Int(Double(size) * max(0.7, (delay.base + target) / (delay.base + queue)))
-        } else if !round.hasLoss, gap.nanoseconds == 0, loss <= Self.heavyLoss {
+        } else if !round.hasLoss || size < Self.wholeBatchesBytes && isStray(loss: loss, now: now),
+            gap.nanoseconds == 0, loss <= Self.heavyLoss
+        {
             size += packetBytes
         }
         let least = gap.nanoseconds > 0 ? 0 : floor(loss: loss)
@@ -189,7 +208,9 @@ struct CongestionWindow {
         let share = max(0.1, recent.delivered / inflow)
         let whole = min(Self.queueBytes * recent.nanoseconds / inflow, Self.queueNanosecondsMaximum)
         // A sender with a large share backs off first, which evens the shares out.
-        let own = share > yieldsAbove ?? 1 ? whole / 2 : whole * 0.75 / share.squareRoot()
+        var own = share > yieldsAbove ?? 1 ? whole / 2 : whole * 0.75 / share.squareRoot()
+        // The only sender on a fast link may use all of it, and so send whole batches.
+        if yieldsAbove == nil, share > 0.95, whole < Self.queueNanosecondsMaximum { own = whole }
         return max(Self.leastQueueNanoseconds, own, marginNanoseconds)
     }
 }

@@ -156,6 +156,7 @@ struct HeldFrames {
     // MARK: Receipts
 
     mutating func confirm(bytes: Int, of name: FrameName, by member: ReplicaID) {
+        guard bytes > 0 else { return }
         change(name) {
             guard $0.awaited.contains(member) else { return }
             $0.confirmedBytes[member.index] += UInt16(bytes)

@@ -10,8 +10,8 @@ private struct ArrivedNumbers {
     private var lowestNew: InlineArray<4, UInt64> = InlineArray(repeating: .max)
     private var isReported: Bool = false
 
-    /// Returns how far the number is above the highest one so far: 1 for the next in order.
-    mutating func note(_ low: UInt32) -> Int {
+    /// Takes consecutive numbers. Returns how far the first is above the highest one so far: 1 for the next in order.
+    mutating func note(_ low: UInt32, count: Int) -> Int {
         var ahead = Int(Int32(bitPattern: (low &- UInt32(truncatingIfNeeded: highest)) << 5) >> 5)
         if highest == 0 || abs(ahead) > 64 * (words.count - 1) {
             // The sender has restarted, or this replica has missed more than a window.
@@ -19,9 +19,13 @@ private struct ArrivedNumbers {
             (highest, ahead) = (1 << 32 + UInt64(low) - 1, 1)
         }
         let number = highest &+ UInt64(truncatingIfNeeded: ahead)
-        for word in highest / 64..<max(highest, number) / 64 { words[Int((word + 1) % 64)] = 0 }
-        highest = max(highest, number)
-        words[Int(number / 64 % 64)] |= 1 << (number % 64)
+        let last = number + UInt64(count - 1)
+        for word in highest / 64..<max(highest, last) / 64 { words[Int((word + 1) % 64)] = 0 }
+        highest = max(highest, last)
+        for word in number / 64...last / 64 {
+            let (from, through) = (max(number, 64 * word) % 64, min(last, 64 * word + 63) % 64)
+            words[Int(word % 64)] |= UInt64.max << from & UInt64.max >> (63 - through)
+        }
         if isReported { (lowestNew, isReported) = ([.max, lowestNew[0], lowestNew[1], lowestNew[2]], false) }
         lowestNew[0] = min(lowestNew[0], number)
         return ahead
@@ -53,14 +57,18 @@ struct PacketReceiver {
 
     mutating func beginTurn() { readThrough = InlineArray(repeating: .max) }
 
-    mutating func note(_ tag: PacketTag, bytes: Int, from sender: ReplicaID, arrivedAt: UInt64) {
+    /// Takes consecutive packets, of which the first has this tag.
+    mutating func note(
+        _ tag: PacketTag, packets: Int, bytes: Int, request: PacketTag.Request, from sender: ReplicaID,
+        arrivedAt: UInt64
+    ) {
         inflow &+= UInt32(truncatingIfNeeded: bytes)
         readThrough[tag.flow.rawValue] = arrivedAt
-        let ahead = numbers[2 * sender.index + tag.flow.rawValue].note(tag.number)
-        if ahead > 0 { latest[sender.index] = Receipt.Latest(flow: tag.flow, arrivedAt: arrivedAt) }
-        if ahead != 1 || tag.request == .atOnce {
+        let ahead = numbers[2 * sender.index + tag.flow.rawValue].note(tag.number, count: packets)
+        if ahead + packets > 1 { latest[sender.index] = Receipt.Latest(flow: tag.flow, arrivedAt: arrivedAt) }
+        if ahead != 1 || request == .atOnce {
             urgent.insert(sender)
-        } else if tag.request == .withStatus {
+        } else if request == .withStatus {
             waiting.insert(sender)
         }
     }

@@ -145,6 +145,7 @@ struct PacketSender {
     }
 
     private mutating func catchUp(_ slicing: Slicing, _ now: UInt64) -> PacketRun? {
+        guard !frames.waitingCatchUps.isEmpty else { return nil }
         for member in frames.waitingCatchUps.circle(after: lastCaughtUp) {
             guard let run = send(.catchUp(member), to: member, slicing, now) else { continue }
             lastCaughtUp = member
@@ -270,10 +271,14 @@ struct PacketSender {
             paths[member.index].noteSent(bytes: bytes, in: flow, from: number, request: request, now: now)
         }
         var packet = SentPacket(sentAt: now, slice: slice, inFlight: tracked, request: request)
-        for start in stride(from: offset, to: offset + bytes, by: step) {
-            (packet.slice.offset, packet.slice.bytes) = (UInt16(start), UInt16(min(step, offset + bytes - start)))
-            let oldest = flow == .group ? group.append(packet) : direct[target].append(packet)
+        packet.slice.bytes = UInt16(bytes)
+        func forget(_ oldest: SentPacket, _ paths: inout [PeerPath], _ frames: inout HeldFrames) {
             for member in oldest.inFlight { paths[member.index].forget(oldest, in: flow, &frames) }
+        }
+        if flow == .group {
+            group.append(packet, step: step) { forget($0, &paths, &frames) }
+        } else {
+            direct[target].append(packet, step: step) { forget($0, &paths, &frames) }
         }
         frames.beginRun(of: slice.frame)
         var batch = frame.batch

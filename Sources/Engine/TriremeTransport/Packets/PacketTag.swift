@@ -34,6 +34,11 @@ public struct PacketTag: Equatable, Sendable {
         word = UInt32(truncatingIfNeeded: number) & Self.numberMask | marks << 27
     }
 
+    /// The tag of a later packet of the same flow, without a request.
+    func advanced(by packets: Int) -> PacketTag {
+        PacketTag(number: UInt64(number) + UInt64(packets), flow: flow, isRepeat: isRepeat)
+    }
+
     /// The low bits of the packet's number.
     public var number: UInt32 { word & Self.numberMask }
     public var flow: Flow { word >> 27 & 1 == 0 ? .group : .direct }

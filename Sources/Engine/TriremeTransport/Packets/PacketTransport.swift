@@ -43,8 +43,7 @@ public final class PacketTransport {
     @exclusivity(unchecked) private var changes: [PathChange] = []
     /// When each member's last packet came.
     @exclusivity(unchecked) private var packetAt: InlineArray<16, UInt64> = InlineArray(repeating: 0)
-    @exclusivity(unchecked) private var fragments: InlineArray<16, (sequence: UInt64, at: UInt64)> = InlineArray(
-        repeating: (0, 0))
+    @exclusivity(unchecked) private var arrivals: InlineArray<16, LaneArrival> = InlineArray(repeating: LaneArrival())
 
     /// The members that get unicast copies because their multicast loses too much.
     @exclusivity(unchecked) public private(set) var lossyMembers: MemberSet = MemberSet()
@@ -85,20 +84,24 @@ public final class PacketTransport {
     public func note(_ message: Framing.Message, arrivedAt: UInt64) {
         switch message {
         case .control(_, let from, _): sender.noteHeard(from, now: now)
-        case .batch(let batch): note(batch.tag, bytes: batch.frameBytes, from: batch.from, arrivedAt)
-        case .fragment(let from, _, let header):
-            fragments[header.lane.index] = (header.sequence, now)
-            note(header.tag, bytes: header.sliceBytes, from: from, arrivedAt)
+        case .batch(let batch):
+            arrivals[batch.descriptor.lane.index].note(sequence: batch.descriptor.sequence, isComplete: true, now: now)
+            guard let tag = batch.tag, expects(tag, from: batch.from) else { return }
+            packetAt[batch.from.index] = now
+            receiver.note(
+                tag, packets: 1, bytes: batch.frameBytes, request: tag.request, from: batch.from, arrivedAt: arrivedAt)
+        case .fragment(let from, let whole, let run):
+            arrivals[run.first.lane.index].note(sequence: run.first.sequence, isComplete: whole != nil, now: now)
+            guard let tag = run.first.tag, expects(tag, from: from) else { return }
+            packetAt[from.index] = now
+            receiver.note(
+                tag, packets: run.packets, bytes: run.bytes, request: run.request, from: from, arrivedAt: arrivedAt)
         case .greeting, .unknownSender, .refused: break
         }
     }
-    private func note(_ tag: PacketTag?, bytes: Int, from member: ReplicaID, _ arrivedAt: UInt64) {
-        // A switch may flood this replica with a group that it has left.
-        guard let tag, sender.others.contains(member), tag.flow == .direct || !excludingOrigins.contains(member) else {
-            return
-        }
-        packetAt[member.index] = now
-        receiver.note(tag, bytes: bytes, from: member, arrivedAt: arrivedAt)
+    /// A switch may flood this replica with a group that it has left.
+    private func expects(_ tag: PacketTag, from member: ReplicaID) -> Bool {
+        sender.others.contains(member) && (tag.flow == .direct || !excludingOrigins.contains(member))
     }
 
     /// Takes a receipt, or a notice of slow links.
@@ -303,14 +306,16 @@ public final class PacketTransport {
 
     /// The members whose links lose packets at any pace.
     public var faultyMembers: MemberSet { sender.faulty(now: now) }
-    /// The batches that are on their way to the next member of a ring; 0 if its receipts have stopped.
-    public func batchesOnHop(to member: ReplicaID) -> Int { isSilent(member) ? 0 : sender.frames.count(.hop(member)) }
+    /// The batches that are on their way to the next member of a ring; 0 if it is absent.
+    public func batchesOnHop(to member: ReplicaID) -> Int { isAbsent(member) ? 0 : sender.frames.count(.hop(member)) }
     /// Whether a member's receipts have stopped for longer than a busy host pauses a thread.
     private func isSilent(_ member: ReplicaID) -> Bool {
         sender.paths[member.index].isAbsent
             || now - min(now, sender.paths[member.index].quietAt) > Hearing.silenceNanoseconds
     }
-    public func lastFragment(of lane: ReplicaID) -> (sequence: UInt64, at: UInt64) { fragments[lane.index] }
+    public func lastPacket(of lane: ReplicaID) -> LaneArrival { arrivals[lane.index] }
+    /// When the last packet of any lane came.
+    public var lastPacketAt: UInt64 { arrivals.indices.reduce(0) { max($0, arrivals[$1].at) } }
     public func lastPacketAt(from member: ReplicaID) -> UInt64 { packetAt[member.index] }
     /// The members that some origin has taken out of its group. This replica may be among them.
     public var slowMembers: MemberSet { slowLinks.slow.union(notices.named) }

@@ -79,12 +79,14 @@ struct PeerPath {
     /// The loss that the window heeds. Congestion hits the repeated packets too. Where only the group's are lost, a smaller window would
     /// hide the fault from ``WayJudge``.
     var loss: Double { min(recentLoss.all, 4 * recentLoss.direct) }
-    /// - Parameter lost: 1 for a lost packet, 0 for one that has arrived, and -1 to take a loss back.
-    private mutating func count(lost: Int, in index: Int) {
-        flows[index].counts.delivered += lost > 0 ? 0 : 1
-        flows[index].counts.lost += lost
+    /// - Parameter lost: 1 for lost packets, 0 for those that have arrived, and -1 to take a loss back.
+    private mutating func count(_ packets: Int = 1, lost: Int, in index: Int) {
+        flows[index].counts.delivered += lost > 0 ? 0 : packets
+        flows[index].counts.lost += lost * packets
+        var (kept, factor, rest) = (1.0, 127.0 / 128, packets)
+        while rest > 0 { (kept, factor, rest) = (rest & 1 == 0 ? kept : kept * factor, factor * factor, rest / 2) }
         // Arithmetic on numbers very near 0 is slow.
-        func averaged(_ loss: Double) -> Double { max(1e-9, loss + (Double(lost) - loss) / 128) }
+        func averaged(_ loss: Double) -> Double { max(1e-9, loss * kept + Double(lost) * (1 - kept)) }
         recentLoss.all = averaged(recentLoss.all)
         if index == Flow.direct.rawValue { recentLoss.direct = averaged(recentLoss.direct) }
     }
@@ -107,6 +109,10 @@ struct PeerPath {
         // The group may overrun the window of a member that it does not wait for. That member still needs its repairs.
         let room = max(window.bytes - inFlight, flow == .direct ? quarter - flows[1].inFlight : 0)
         let run = min(wanted, window.runBytes(now: now))
+        // Each part of a batch would cost a receipt and a turn. A window of two batches keeps the link busy while the next one waits for its room.
+        if flow == .group || flows[0].inFlight == 0, window.holdsWholeBatches, run == wanted {
+            return room < run - run / 8 ? 0 : run
+        }
         return room < min(run, quarter) ? 0 : min(run, room)
     }
     /// Whether a run of so many bytes should request a receipt. Four receipts in a window keep it moving.
@@ -148,27 +154,35 @@ struct PeerPath {
         guard words > 0, let highest = sent.number(endingIn: receipt.highest(of: flow)) else { return 0 }
         let covered = max(sent.oldest, (highest / 64 + 1 - words) * 64)
         let first = flows[index].lastLost >= covered ? covered : max(covered, flows[index].oldest)
-        var (bytes, mistakes) = (0, 0)
-        for number in min(first, highest + 1)..<highest + 1
-        where receipt.word(Int(highest / 64 - number / 64), of: flow) >> (number % 64) & 1 != 0 {
-            let packet = sent[number]
+        var (bytes, packets, mistakes) = (0, 0, 0)
+        // The packets of one frame are confirmed together.
+        var confirmed = (frame: FrameName(), bytes: 0)
+        var word: UInt64 = 0
+        sent.update(min(first, highest + 1)..<highest + 1) { number, packet in
+            if number == first || number % 64 == 0 { word = receipt.word(Int(highest / 64 - number / 64), of: flow) }
+            guard word >> (number % 64) & 1 != 0 else { return }
             if packet.inFlight.contains(member) {
-                sent[number].inFlight.remove(member)
-                bytes += Int(packet.slice.bytes)
-                count(lost: 0, in: index)
+                packet.inFlight.remove(member)
+                (bytes, packets) = (bytes + Int(packet.slice.bytes), packets + 1)
                 if !packet.replaced.contains(member) {
-                    frames.confirm(bytes: Int(packet.slice.bytes), of: packet.slice.frame, by: member)
+                    if packet.slice.frame != confirmed.frame {
+                        frames.confirm(bytes: confirmed.bytes, of: confirmed.frame, by: member)
+                        confirmed = (packet.slice.frame, 0)
+                    }
+                    confirmed.bytes += Int(packet.slice.bytes)
                 } else if packet.request == .withStatus, receipt.header.latest.flow != flow || number < highest {
                     // The probe was needless, and has hidden how long the status takes.
                     lateAnswer.noteCapped(min(now - packet.sentAt, Self.sampleNanosecondsMaximum))
                 }
             } else if packet.lost.contains(member) {
-                sent[number].lost.remove(member)
+                packet.lost.remove(member)
                 noteMistake(in: index, age: now - packet.sentAt)
                 reorderedAt = now
                 mistakes += 1
             }
         }
+        frames.confirm(bytes: confirmed.bytes, of: confirmed.frame, by: member)
+        count(packets, lost: 0, in: index)
         flows[index].inFlight -= bytes
         deliveredBytes += UInt64(bytes)
         if highest > flows[index].highestConfirmed {
@@ -241,6 +255,7 @@ struct PeerPath {
                 sent[number].inFlight.remove(member)
                 sent[number].lost.insert(member)
                 flows[index].inFlight -= Int(packet.slice.bytes)
+                window.spread.noteLoss(packetsSinceLast: number - flows[index].lastLost, now: now)
                 flows[index].lastLost = number
                 count(lost: 1, in: index)
                 reorderNanoseconds -= reorderNanoseconds / (now < reorderedAt + Self.reorderMemoryNanoseconds ? 32 : 1)

@@ -51,9 +51,23 @@ struct SentPackets {
         _read { yield packets[Int(number % Self.capacity)] }
         _modify { yield &packets[Int(number % Self.capacity)] }
     }
-    /// Returns the packet that has to make room.
-    mutating func append(_ packet: SentPacket) -> SentPacket {
-        defer { next += 1 }
-        return exchange(&self[next], with: packet)
+    /// Calls `body` with each of these packets and its number. It asks only once whether the ring is shared.
+    @inline(__always) mutating func update(_ numbers: Range<UInt64>, _ body: (UInt64, inout SentPacket) -> Void) {
+        packets.withUnsafeMutableBufferPointer { ring in
+            for number in numbers { body(number, &ring[Int(number % Self.capacity)]) }
+        }
+    }
+    /// Adds the packets of a run, each with `step` bytes of its slice. `forget` gets those that make room while they are in flight.
+    @inline(__always) mutating func append(_ run: SentPacket, step: Int, forget: (SentPacket) -> Void) {
+        let (first, bytes) = (next, Int(run.slice.bytes))
+        next += UInt64((bytes + step - 1) / step)
+        update(first..<next) { number, packet in
+            if !packet.inFlight.isEmpty { forget(packet) }
+            let start = Int(number - first) * step
+            packet = run
+            (packet.slice.offset, packet.slice.bytes) = (
+                run.slice.offset + UInt16(start), UInt16(min(step, bytes - start))
+            )
+        }
     }
 }

@@ -23,10 +23,6 @@ struct ReceiveRing: ~Copyable {
     /// Buffers that the kernel has and has not used.
     private(set) var available = 0
     private(set) var isArmed = false
-    /// Whether the ring keeps its buffers from the kernel, so that the receive ends for lack of them.
-    private(set) var isStopping: Bool = false
-    /// One bit for each buffer that the ring keeps back.
-    private var withheld: UInt64 = 0
 
     /// `strideBytes` 0: buffers are provided. Otherwise `entries` buffers of that many bytes are made and handed over.
     init(
@@ -71,23 +67,7 @@ struct ReceiveRing: ~Copyable {
     func address(of number: Int) -> UnsafeMutableRawPointer { memory! + number * strideBytes }
 
     /// Hands an own buffer back to the kernel.
-    mutating func recycle(_ number: Int) {
-        guard isStopping else { return add(memory! + number * strideBytes, bytes: strideBytes, number: number) }
-        withheld |= 1 << UInt64(number)
-    }
-
-    /// Lets the receive end once it has used the buffers that it has. That loses no datagram, and keeps their order.
-    mutating func stop() {
-        precondition(capacity <= UInt64.bitWidth, "a ring with so many buffers cannot stop")
-        isStopping = true
-    }
-    /// Whether the kernel takes nothing from the socket any more.
-    var isStopped: Bool { isStopping && !isArmed && available == 0 }
-    mutating func resume() {
-        isStopping = false
-        for number in 0..<capacity where withheld >> UInt64(number) & 1 != 0 { recycle(number) }
-        withheld = 0
-    }
+    mutating func recycle(_ number: Int) { add(address(of: number), bytes: strideBytes, number: number) }
 
     /// Gives the kernel a buffer; a receive that ended for lack of them goes on.
     mutating func add(_ address: UnsafeMutableRawPointer, bytes: Int, number: Int) {
@@ -110,7 +90,7 @@ struct ReceiveRing: ~Copyable {
         guard !completion.more else { return }
         isArmed = false
         if completion.result == -ENOBUFS {
-            if !isStopping { counters.receiveBuffersExhausted &+= 1 }
+            counters.receiveBuffersExhausted &+= 1
         } else if completion.result < 0 {
             // Not at once: an error that persists would turn the reactor in circles. The next tick tries again.
             counters.receiveErrors &+= 1

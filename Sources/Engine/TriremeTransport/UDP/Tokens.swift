@@ -9,9 +9,7 @@ public enum TransportToken {
         case receive = 0
         case sendControl = 1
         case sendBatch = 2
-        /// A socket that ``DirectReceiver`` reads has a datagram.
-        case readable = 3
-        case sendRun = 4
+        case sendRun = 3
     }
 
     @inlinable public static func isOurs(_ token: UInt64) -> Bool { token >> 56 == ringClass }

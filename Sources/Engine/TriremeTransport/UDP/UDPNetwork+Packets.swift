@@ -4,6 +4,7 @@ import TriremeCore
 
 extension UDPNetwork {
     public var packets: PacketTransport? { level >= Versions.receiptLevel ? packetSends?.transport : nil }
+    public var sendBytes: Int { framing.slicing.runBytes }
 
     /// Returns false where batches do not travel as numbered packets.
     mutating func add(_ batch: BatchDescriptor, _ payload: UnsafeRawPointer, _ token: UInt32, to route: Route) -> Bool {

@@ -24,8 +24,6 @@ struct OpenBuffer {
     var arrivedAt: UInt64
     /// What is left of the datagram that was begun.
     var datagramRest = 0
-    /// Its datagrams are fragments whose slices the kernel has put into their frame.
-    var isPlaced: Bool = false
 
     init(_ datagram: trm_received, at payload: UnsafeMutableRawPointer, role: Sockets.Role, number: Int) {
         (self.role, self.number, self.payload, rest) = (role, number, payload, Int(datagram.payload_bytes))
@@ -38,9 +36,12 @@ struct OpenBuffer {
         UnsafeMutableRawBufferPointer(start: payload, count: datagramRest > 0 ? datagramRest : min(segmentBytes, rest))
     }
 
-    /// Moves past the first `count` bytes of ``datagram``.
+    /// The bytes of the datagrams behind one that was not begun.
+    var joinedBytes: Int { datagramRest > 0 ? 0 : max(0, rest - segmentBytes) }
+
+    /// Moves past the first `count` bytes of ``datagram``, or past whole datagrams.
     @inline(__always) mutating func pass(_ count: Int) {
-        datagramRest = datagram.count - count
+        datagramRest = max(0, datagram.count - count)
         payload += count
         rest -= count
     }
@@ -69,21 +70,11 @@ extension UDPNetwork {
             current = nil
             if let buffer = received.pop() {
                 open(buffer)
-            } else if !pieces || !readDirectly() {
+            } else {
                 guard let sends = packetSends, let token = endReceiving(sends.transport) else { return nil }
                 return .sent(token: token)
             }
         }
-    }
-
-    /// Takes the next datagrams of a socket that the ring has stopped reading as ``current``. Returns whether there were any.
-    private mutating func readDirectly() -> Bool {
-        guard dataRing.isStopped || unicastRing.isStopped else { return false }
-        current =
-            directData.read(after: &dataRing, framing: &framing, free: &free, counters: &counters)
-            ?? directUnicast.read(after: &unicastRing, framing: &framing, free: &free, counters: &counters)
-        if directData.isBacklogged { lateAt = now }
-        return current != nil
     }
 
     /// Takes a completed receive as ``current``, or gives its buffer back.
@@ -109,9 +100,6 @@ extension UDPNetwork {
         let open = OpenBuffer(datagram, at: payload, role: role, number: number)
         current = open
         if open.rest == 0 { counters[.length] &+= 1 }
-        guard pieces else { return }
-        if role == .data { directData.note(open, of: &dataRing) }
-        if role == .unicast { directUnicast.note(open, of: &unicastRing) }
     }
 
     private mutating func recycle(_ role: Sockets.Role, _ number: Int) {
@@ -134,7 +122,8 @@ extension UDPNetwork {
             isProvided && free.count == 0
             ? ProvidedBuffer(number: UInt32(open.number), address: provided[open.number]!) : nil
         let (message, count) = framing.receive(
-            open.datagram, from: open.source, free: &free, spare: spare, isPlaced: open.isPlaced, counters: &counters)
+            open.datagram, joinedBytes: open.joinedBytes, from: open.source, free: &free, spare: spare,
+            counters: &counters)
         current!.pass(count)
         packetSends?.transport.note(message, arrivedAt: open.arrivedAt)
         switch message {
@@ -191,11 +180,12 @@ extension UDPNetwork {
             counters.batchesCopied &+= 1
             buffer.address.copyMemory(from: open.payload, byteCount: count)
             return hand(up: buffer, batch)
-        case .fragment(let from, let whole, _):
+        case .fragment(let from, let whole, let run):
             addresses.heard(from, from: open.source)
-            counters.batchDatagramsReceived &+= 1
+            counters.batchDatagramsReceived &+= UInt64(run.packets)
             counters.batchBytesReceived &+= UInt64(count)
-            counters.fragmentsReceived &+= 1
+            counters.fragmentsReceived &+= UInt64(run.packets)
+            if open.role == .unicast { counters.unicastDatagramsReceived &+= UInt64(run.packets - 1) }
             // The spare buffer was taken, and must not go back to the kernel.
             if spare != nil { current = nil }
             guard let (batch, buffer) = whole else { return nil }

@@ -10,8 +10,7 @@ import TriremeCore
 /// Where the path's MTU carries a whole batch, the kernel receives straight into the provided buffers and a batch is
 /// handed up where it lies. Otherwise datagrams are received into memory of the network's own and each batch is
 /// assembled by one copy into a provided buffer. What comes by unicast is copied too: if it took the engine's buffers, an
-/// engine that holds all of them until something is decided could not hear what decides it. While fragments arrive in long runs,
-/// ``DirectReceiver`` saves that copy, for multicast and unicast.
+/// engine that holds all of them until something is decided could not hear what decides it.
 public struct UDPNetwork: Network, ~Copyable {
     private let pinned = Pinned()
     /// Places that it uses in the ring's registered files and buffer groups.
@@ -74,8 +73,6 @@ public struct UDPNetwork: Network, ~Copyable {
     var dataRing: ReceiveRing
     var controlRing: ReceiveRing
     var unicastRing: ReceiveRing
-    var directData: DirectReceiver
-    var directUnicast: DirectReceiver
     /// Completed receives that ``next()`` has not looked at.
     var received: BoundedQueue<ReceivedBuffer>
     /// What ``next()`` is looking at; its memory is the caller's until the next call.
@@ -187,8 +184,6 @@ public struct UDPNetwork: Network, ~Copyable {
         self.dataRing = dataRing
         self.controlRing = controlRing
         self.unicastRing = unicastRing
-        directData = DirectReceiver(.data, of: sockets, ring: ring, firstFile: file)
-        directUnicast = DirectReceiver(.unicast, of: sockets, ring: ring, firstFile: file)
         self.sockets = sockets
         self.peerSockets = peerSockets
     }
@@ -254,18 +249,11 @@ public struct UDPNetwork: Network, ~Copyable {
             }
             switch role {
             case .data:
-                if completion.result == -ENOBUFS, !dataRing.isStopping { lateAt = now }
+                if completion.result == -ENOBUFS { lateAt = now }
                 dataRing.completed(completion, counters: &counters)
             case .control: controlRing.completed(completion, counters: &counters)
             case .unicast: unicastRing.completed(completion, counters: &counters)
             case .transmit: break
-            }
-            return true
-        case .readable:
-            if index == Sockets.Role.data.rawValue {
-                directData.completed(completion)
-            } else {
-                directUnicast.completed(completion)
             }
             return true
         case .sendControl:

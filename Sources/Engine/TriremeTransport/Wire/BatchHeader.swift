@@ -98,20 +98,13 @@ public struct FragmentHeader: Equatable, Sendable {
         tag = PacketTag(word: bytes.word32(36))
     }
 
-    /// Whether a datagram claims to be a fragment that is not encrypted. Nothing is verified.
-    static func isPlain(_ bytes: RawSpan) -> Bool {
-        bytes.byteCount > WireFormat.fragmentHeaderBytes && bytes.byte(5) == DatagramKind.fragment.rawValue
-            && EncryptedMessage.secret(of: bytes) == 0
-    }
-
     /// Writes all 64 bytes, sealed.
     public func write(to bytes: UnsafeMutableRawPointer, from origin: DatagramOrigin) {
-        DatagramHeader.write(to: bytes, .fragment, from: origin, lane: lane, payloadBytes: sliceBytes)
-        bytes.store(tag?.word ?? 0, at: 36)
+        DatagramHeader.write(
+            to: bytes, .fragment, from: origin, lane: lane, payloadBytes: sliceBytes, payloadChecksum: tag?.word ?? 0)
         bytes.store(generation.rawValue, at: 40)
         bytes.store(sequence, at: 48)
-        bytes.store(UInt32(truncatingIfNeeded: offset), at: 56)
-        bytes.store(UInt32(truncatingIfNeeded: frameBytes), at: 60)
+        bytes.store(UInt64(UInt32(truncatingIfNeeded: offset)) | UInt64(truncatingIfNeeded: frameBytes) << 32, at: 56)
         DatagramHeader.seal(bytes, count: WireFormat.fragmentHeaderBytes)
     }
 }

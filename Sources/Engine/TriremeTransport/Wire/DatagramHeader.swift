@@ -96,18 +96,21 @@ public struct DatagramHeader: Equatable, Sendable {
         to bytes: UnsafeMutableRawPointer, _ kind: DatagramKind, from origin: DatagramOrigin, lane: ReplicaID,
         payloadBytes: Int, payloadChecksum: UInt32 = 0
     ) {
-        bytes.store(WireFormat.magic, at: 0)
-        bytes.storeBytes(of: origin.level, toByteOffset: 4, as: UInt8.self)
-        bytes.storeBytes(of: kind.rawValue, toByteOffset: 5, as: UInt8.self)
-        bytes.storeBytes(of: origin.me.rawValue, toByteOffset: 6, as: UInt8.self)
-        bytes.storeBytes(of: lane.rawValue, toByteOffset: 7, as: UInt8.self)
+        // The checksum reads whole words. It would wait for narrower stores to reach the cache.
+        let names =
+            UInt64(origin.level) | UInt64(kind.rawValue) << 8 | UInt64(origin.me.rawValue) << 16 | UInt64(lane.rawValue)
+            << 24
+        bytes.store(UInt64(WireFormat.magic) | names << 32, at: 0)
         bytes.store(origin.cluster.low, at: 8)
         bytes.store(origin.cluster.high, at: 16)
-        bytes.store(origin.group, at: 24)
-        bytes.store(UInt16(0), at: 26)
-        bytes.store(UInt32(truncatingIfNeeded: payloadBytes), at: 28)
-        bytes.store(UInt32(0), at: 32)
-        bytes.store(payloadChecksum, at: 36)
+        bytes.store(UInt64(origin.group) | UInt64(truncatingIfNeeded: payloadBytes) << 32, at: 24)
+        bytes.store(UInt64(payloadChecksum) << 32, at: 32)
+    }
+
+    /// Whether a header begins like another one, up to the length of its payload, and has this length.
+    @inline(__always) static func isAlike(_ bytes: RawSpan, _ model: RawSpan, payloadBytes: Int) -> Bool {
+        bytes.word64(0) == model.word64(0) && bytes.word64(8) == model.word64(8) && bytes.word64(16) == model.word64(16)
+            && bytes.word32(24) == model.word32(24) && bytes.word32(28) == payloadBytes
     }
 
     /// Bytes that a kind's header checksum covers of a datagram of `count` bytes: a control message's is over all of

@@ -43,7 +43,7 @@ enum MemoryLimit {
                 key.encrypt(
                     nonce: UInt64(done), open: UnsafeRawBufferPointer(start: nil, count: 0),
                     CipherPiece(batchBytes, from: memory, to: memory),
-                    .empty, .empty, tag: memory + batchBytes)
+                    .empty, tag: memory + batchBytes)
                 return batchBytes
             }
         #else

@@ -28,12 +28,12 @@ typedef struct {
     size_t bytes;
 } trm_piece;
 
-/// Encrypts up to three pieces as one message, and authenticates `open` with it.
+/// Encrypts one or two pieces as one message, and authenticates `open` with it.
 void trm_encrypt(const trm_key *key, uint64_t nonce, const void *_Nullable open, size_t open_bytes, trm_piece first,
-                 trm_piece second, trm_piece third, void *tag);
-/// Decrypts in place. Returns false if anything was changed; the text is then of no use.
-bool trm_decrypt(const trm_key *key, uint64_t nonce, const void *_Nullable open, size_t open_bytes,
-                 void *_Nullable text, size_t text_bytes, const void *tag);
+                 trm_piece second, void *tag);
+/// Returns false if anything was changed; what it has written is then of no use.
+bool trm_decrypt(const trm_key *key, uint64_t nonce, const void *_Nullable open, size_t open_bytes, trm_piece text,
+                 const void *tag);
 
 /// Whether this processor has instructions for AES-GCM.
 bool trm_has_aes(void);

@@ -28,7 +28,7 @@ final class SteadyLoad: Gateway, Application {
     init(snapshotBytes: Int) { self.snapshotBytes = max(8, snapshotBytes) }
 
     func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? {
-        let most = pool.payloadBytes / payloadBytes
+        let most = pool.fullPayloadBytes(commandBytes: payloadBytes) / payloadBytes
         let count = batchesLeft > 0 ? 1 : pendingSince.map { min(Int((now - $0) / arrivals.gap) + 1, most) } ?? 0
         guard count > 0, batchesLeft > 0 || mustSeal || count == most, let buffer = pool.take(.own) else { return nil }
         if batchesLeft > 0 {

@@ -86,6 +86,7 @@ package final class SwitchedCluster {
         return false
     }
     private func wake(_ id: Int, at time: UInt64) {
+        let time = max(time, members[id].pausedUntil)
         guard time < members[id].wakeAt else { return }
         members[id].wakeAt = time
         queue.schedule(WorldEvent(.turn, at: time, replica: id))
@@ -106,6 +107,11 @@ package final class SwitchedCluster {
     package var packetSwitch: PacketSwitch {
         get { wire.packetSwitch! }
         set { wire.packetSwitch = newValue }
+    }
+    /// The member takes no turn for so long. Its sockets go on receiving.
+    package func pause(_ id: Int, seconds: Double) {
+        (members[id].pausedUntil, members[id].wakeAt) = (queue.now + UInt64(seconds * 1e9), .max)
+        wake(id, at: queue.now)
     }
     /// Puts one member so much further from all others, each way.
     package func move(_ id: Int, awayByNanoseconds distance: UInt64) {

@@ -54,6 +54,7 @@ final class SwitchedMember {
     let load: SteadyLoad
     let disk: DiskImage?
     var wakeAt: UInt64 = .max
+    var pausedUntil: UInt64 = 0
 
     /// - Parameter geometry: `nil` keeps the log in memory.
     init(_ settings: EngineSettings, endpoint: Endpoint, geometry: LogGeometry?, snapshotBytes: Int) throws {

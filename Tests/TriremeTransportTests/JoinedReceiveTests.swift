@@ -1,11 +1,11 @@
-// Runs of fragments that the kernel puts straight into their frames.
+// Runs of fragments that the kernel has joined, over real sockets.
 import CTrireme
 import Glibc
 import Testing
 import TriremeCore
 import TriremeTransport
 
-/// Replica 0, which reads its data socket directly, and a socket that sends it any fragments in one run.
+/// Replica 0, and a socket that sends it any fragments in one run.
 private final class Receiver {
     static let sliceBytes = 1_408
     let node: Node
@@ -24,13 +24,6 @@ private final class Receiver {
         startedAt = trm_monotonic_nanoseconds()
         (options.connect_address, options.connect_port) = (IPAddress.loopback(v6: false).shim, place.port)
         options.segment_bytes = UInt16(WireFormat.fragmentHeaderBytes + Self.sliceBytes)
-        let fragments = Self.fragments(TestBatch(lane: 1, sequence: 1_000))
-        for sent in 1...50 {
-            send(fragments)
-            try #require(node.batches == sent)
-        }
-        try #require(counters.directReceives > 0)
-        node.seen = []
     }
 
     static func fragments(_ batch: TestBatch) -> [[UInt8]] {
@@ -58,41 +51,14 @@ private final class Receiver {
     }
 }
 
-@Suite(.serialized) struct DirectReceiveTests {
-    @Test(arguments: [false, true]) func batchesThatArriveInOrderAreNotCopied(byUnicast: Bool) throws {
-        let nodes = try Loopback.nodes(2) { options, _ in (options.mtuBytes, options.unicastOnly) = (1_500, byUnicast) }
-        let (large, small) = (TestBatch(lane: 0, sequence: 1), TestBatch(lane: 0, sequence: 2, bytes: 64))
-        func send(_ batch: TestBatch, times: Int) throws -> (copied: UInt64, calls: UInt64) {
-            let before = nodes[1].network.counters
-            for _ in 0..<times {
-                nodes[1].seen = []
-                nodes[0].network.multicast(batch.descriptor, payload: batch.pointer, token: 1)
-                try #require(turn(nodes) { !nodes[1].seen.isEmpty })
-                guard case .batch(batch.descriptor, 0, _, batch.payload, true) = nodes[1].seen[0] else {
-                    Issue.record("another batch has arrived")
-                    break
-                }
-            }
-            let after = nodes[1].network.counters
-            return (after.batchesCopied - before.batchesCopied, after.directReceives - before.directReceives)
-        }
-        for _ in 0..<2 {
-            _ = try send(large, times: 50)
-            #expect(try send(large, times: 10).copied == 0)
-            _ = try send(small, times: 70)
-            #expect(try send(small, times: 10).calls == 0, "the ring takes short datagrams again")
-        }
-        #expect(nodes[1].network.counters.refused == 0 && nodes[1].network.counters.receiveBuffersExhausted == 0)
-    }
-
+@Suite(.serialized) struct JoinedReceiveTests {
     @Test func runsOfTwoLanesMayAlternateAndComeInAnyOrder() throws {
         let receiver = try Receiver()
-        let before = receiver.counters.batchesCopied
         let batches = [TestBatch(lane: 1, sequence: 1), TestBatch(lane: 2, sequence: 1)]
         for part in [15..<30, 0..<15, 30..<44] {
             for batch in batches { receiver.send(Receiver.fragments(batch)[part]) }
         }
-        #expect(receiver.contents == batches.map(\.payload) && receiver.counters.batchesCopied == before)
+        #expect(receiver.contents == batches.map(\.payload))
     }
 
     @Test func aRunWithAGapOrWithTwoFramesIsTakenApart() throws {
@@ -121,7 +87,7 @@ private final class Receiver {
         let receiver = try Receiver()
         let batch = TestBatch(lane: 1, sequence: 1)
         var fragments = Receiver.fragments(batch)
-        fragments[7][32] ^= 1
+        fragments[7][57] ^= 1
         receiver.send(fragments)
         #expect(receiver.counters[.headerChecksum] == 1 && receiver.contents.isEmpty)
         receiver.send(Receiver.fragments(batch)[7...7])
@@ -133,7 +99,7 @@ private final class Receiver {
         let receiver = try Receiver()
         #expect(receiver.node.network.isLate == false)
         let run = Receiver.fragments(TestBatch(lane: 1, sequence: 1))[..<2]
-        for _ in 0..<31 { receiver.send(run, waits: false) }
+        for _ in 0..<40 { receiver.send(run, waits: false) }
         receiver.send(run)
         #expect(receiver.node.network.isLate == true)
         // The socket stays empty for 700 ms, in turns without a pause.
