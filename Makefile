@@ -101,14 +101,15 @@ FEW_AT_ONCE := SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH=6
 # A digest is so slow here that replicas compare one only every few minutes, and SwapsItsDictionary waits for that.
 race-build: test-setup
 	TRIREME_RACES=1 TRIREME_TEST_TARGETS='$(if $(FILTER),,$(THREADED_TARGETS))' Tools/build "the suites" --product triremePackageTests --scratch-path .build_thread
+# A sanitizer has its own allocator, so it leaves out the test that counts allocations.
 race-test: race-build
 	@for module in .build_thread/release/Trireme*.build; do grep -qs __tsan_func_entry $$module/*.o || echo "not checked for races: $$(basename $$module .build)"; done
 	$(FEW_AT_ONCE) TSAN_OPTIONS="allocator_may_return_null=1 suppressions=$(CURDIR)/Tests/thread-sanitizer.txt" \
-	  .build_thread/release/triremePackageTests.xctest --testing-library swift-testing --filter '$(or $(FILTER),$(THREADED))' --skip 'FaultTests|FirstCommandAtOnce|SwapsItsDictionary'
+	  .build_thread/release/triremePackageTests.xctest --testing-library swift-testing --filter '$(or $(FILTER),$(THREADED))' --skip 'FaultTests|FirstCommandAtOnce|SwapsItsDictionary|everyAllocationIsCounted'
 # In parts, since a test's time limit also runs while it waits for its turn. Behind tests that compute, it waits again at each await.
 MODELS := ^Trireme(Core|Explorer|Simulator)Tests\.
 UNDER_ADDRESS = $(FEW_AT_ONCE) ASAN_OPTIONS=allocator_may_return_null=1:detect_leaks=0:suppressions=Tests/address-sanitizer.txt TRIREME_CORE_SEEDS=50 \
-  .build_address/release/triremePackageTests.xctest --testing-library swift-testing $(if $(FILTER),,--skip 'everySite|StateTests|ExplorerTests|SeedsEndWell|seedsThatOnceFailed')
+  .build_address/release/triremePackageTests.xctest --testing-library swift-testing $(if $(FILTER),,--skip 'everyAllocationIsCounted|everySite|StateTests|ExplorerTests|SeedsEndWell|seedsThatOnceFailed')
 memory-build: test-setup
 	Tools/build "the suites" --product triremePackageTests --sanitize address --scratch-path .build_address
 memory-test: memory-build

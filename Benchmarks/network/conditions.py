@@ -90,8 +90,9 @@ class Conditions:
     def many(self, origins: int) -> Row:
         with Switch(15, self.link) as switch:
             rate, rise = self.rises(self.cluster(switch, 15), origins)
+            control = statistics.median(all_bytes - batches for all_bytes, batches in zip(rise("bytesReceived"), rise("batchBytesReceived")))
             return Row(f"{origins} of 15 send", rate, remark=(
-                f"a member gets {8e-6 * statistics.median(rise('controlBytesReceived')):.1f} of control messages, "
+                f"a member gets {8e-6 * control:.1f} of control messages, "
                 f"{self.seconds * sum(rise('elections')):.0f} elections"))
 
     def loss(self, percent: int) -> Row:

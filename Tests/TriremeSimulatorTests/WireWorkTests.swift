@@ -37,6 +37,22 @@ import TriremeSimulator
         #expect(cluster.sum(\.ownBatches) > 500 && 100 * cluster.sum(\.repairsAsked) < cluster.sum(\.ownBatches))
     }
 
+    /// It has no receipts, though the lane's other batches have.
+    @Test func aLostLoneBatchIsRequestedAtOnce() throws {
+        let cluster = try SwitchedCluster(links(3, megabits: 10_000))
+        let origin = try #require(cluster.report(of: 0).sequencer)
+        let follower = (origin + 1) % 3
+        for bytes in [64, 64, 64, 5_000, 64, 64] {
+            _ = cluster.latency(at: origin, payloadBytes: bytes)
+            cluster.run(seconds: 0.002)
+        }
+        let lone = cluster.sum(\.loneBatches)
+        cluster.drop { kind, _, to in kind == .loneBatch && to == follower }
+        _ = cluster.latency(at: origin, payloadBytes: 64)
+        cluster.run(seconds: 0.003)
+        #expect(cluster.sum(\.loneBatches) == lone + 1 && cluster.areStatesEqual)
+    }
+
     @Test func aRingWaitsForAMemberThatPauses() throws {
         let cluster = try SwitchedCluster(links(5, megabits: 200)) { $0.way = .ring }
         let paused = try (#require(cluster.report(of: 0).sequencer) + 2) % 5

@@ -110,6 +110,18 @@ private final class Receiver {
         #expect(receiver.node.network.isLate == false)
     }
 
+    @Test func eachFragmentOfARunCountsAgainstAnUntrustedSender() throws {
+        let receiver = try Receiver()
+        receiver.send(Receiver.fragments(TestBatch(lane: 1, sequence: 1))[..<30], waits: false)
+        var left = 100
+        let end = trm_monotonic_nanoseconds() + 30_000_000_000
+        while receiver.counters.fragmentsReceived < 30, trm_monotonic_nanoseconds() < end {
+            receiver.node.reap()
+            _ = receiver.node.network.next(messagesLeft: &left)
+        }
+        #expect(left == 70)
+    }
+
     @Test func withoutAFreeBufferTheSocketIsStillRead() throws {
         let receiver = try Receiver()
         receiver.node.returnsBuffers = false

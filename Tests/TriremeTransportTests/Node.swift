@@ -83,14 +83,7 @@ final class Node {
     @discardableResult
     func turn(tick: Bool = false, wait: Int64 = 0) -> Int {
         if tick { network.tick(now: trm_monotonic_nanoseconds()) }
-        _ = trm_ring_submit_and_wait(ring, wait > 0 ? 1 : 0, wait)
-        var completions = [trm_completion](repeating: trm_completion(), count: 256)
-        while case let count = trm_ring_completions(ring, &completions, 256), count > 0 {
-            for index in 0..<Int(count) {
-                #expect(TransportToken.isOurs(completions[index].token))
-                network.complete(completions[index])
-            }
-        }
+        reap(wait: wait)
         var arrivals = 0
         while let arrival = network.next() {
             arrivals += 1
@@ -114,6 +107,18 @@ final class Node {
         }
         network.endSending()
         return arrivals
+    }
+
+    /// Hands the network its completions.
+    func reap(wait: Int64 = 0) {
+        _ = trm_ring_submit_and_wait(ring, wait > 0 ? 1 : 0, wait)
+        var completions = [trm_completion](repeating: trm_completion(), count: 256)
+        while case let count = trm_ring_completions(ring, &completions, 256), count > 0 {
+            for index in 0..<Int(count) {
+                #expect(TransportToken.isOurs(completions[index].token))
+                network.complete(completions[index])
+            }
+        }
     }
 
     var batchesSeen: [Seen] { seen.filter { if case .batch = $0 { true } else { false } } }

@@ -126,6 +126,7 @@ extension ReactorOptions {
             // Loopback with the MTU of a real network gets that network's packets, so tests and benchmarks can run what users run.
             if !link.isLoopback || min(link.mtuBytes, configuration.mtu ?? .max) < Limits.batchBytesMaximum {
                 network.paces = true
+                if link.isLoopback { network.packetLevel = Versions.loopbackReceiptLevel }
                 engine.spanHosts(followsPath: configuration.windowBatches == nil)
             }
         }

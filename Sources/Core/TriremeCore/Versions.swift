@@ -64,6 +64,8 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static var wideAddressLevel: UInt8 { 20 }
     /// The statuses of many members leave out what repeats (``PackedStatus``).
     public static var packedStatusLevel: UInt8 { 20 }
+    /// Members on loopback send receipts too, where their MTU is too small for a batch.
+    public static var loopbackReceiptLevel: UInt8 { 20 }
     /// A status has three bits for the level that its sender knows. Once this level is in force, six more bits tell higher ones.
     public static let shortLevelMaximum: UInt8 = 8
 

@@ -78,7 +78,8 @@ extension ReplicaCore {
         }
         routes.noteStatus(of: from, wantsVotes: status.pointee.wantsVotes)
         if status.pointee.flags.contains(.wantsEcho),
-            status.pointee.flags.contains(.suspects) || loneSequencer == nil || !routes.echoes(onlyTo: from, now: now)
+            status.pointee.flags.contains(.suspects) || loneSequencer == nil || timeouts.statusSpacing > 0
+                || !routes.echoes(onlyTo: from, now: now)
         {
             statusDue(in: 0)
         }

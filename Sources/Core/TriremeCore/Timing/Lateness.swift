@@ -66,6 +66,8 @@ package struct Lateness {
         if now >= mistakeUntil { mistake -= mistake / 16 }
     }
 
+    @_addressableSelf func worst(of member: ReplicaID) -> UInt64 { worst[member.index] }
+
     package func worst(among members: MemberSet) -> UInt64 {
         var most = mistake
         for member in 0..<Limits.members where members.contains(ReplicaID(member)) { most = max(most, worst[member]) }

@@ -96,7 +96,7 @@ public struct Timeouts: ~Copyable {
     }
 
     /// By how much a member's status was late at worst, of late.
-    public func lateness(of member: ReplicaID) -> UInt64 { lateness.worst(among: MemberSet(only: member)) }
+    public func lateness(of member: ReplicaID) -> UInt64 { lateness.worst(of: member) }
 
     /// Whether a member has been silent for longer than it ever was of late, and so long that the others' statuses can confirm it.
     func hasMissedHeartbeat(_ member: ReplicaID, now: UInt64) -> Bool {
@@ -165,7 +165,8 @@ public struct Timeouts: ~Copyable {
         slow.note(lagging: lagging(of: membership.others, present: present, now: now), for: elapsed)
         let heard = present.intersection(membership.others)
         let late = heard.count { roundTrips.delay(of: $0.index) > missedHeartbeat }
-        brake.review(isLate: !isIdle && 2 * late > heard.count, members: membership.all.count, timing: timing)
+        if isIdle { brake = StatusBrake() }
+        brake.review(isLate: 2 * late > heard.count, members: membership.all.count, timing: timing)
 
         lateness.fade(now: now)
         if !heard.isEmpty { startedAt = isIdle ? now : startedAt ?? now }
@@ -175,7 +176,8 @@ public struct Timeouts: ~Copyable {
             2 * lateness.worst(among: membership.acceptors.subtracting(slow.members)), timing.suspicionNanoseconds)
         let own = max(
             2 * lateness.worst(among: MemberSet(bits: 1 << sequencer.rawValue)), 4 * roundTrips[sequencer.index])
-        suspicion = bounded(max(own, isLearning ? timing.suspicionNanoseconds : hint))
+        // A question and its answer may each wait for the brake.
+        suspicion = bounded(max(own, isLearning ? timing.suspicionNanoseconds : hint) + 2 * brake.spacing)
     }
 
     /// Members whose heartbeat is missed, or whose disk takes more than four times as long as the median one.

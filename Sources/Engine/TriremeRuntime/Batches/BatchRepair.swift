@@ -49,6 +49,8 @@ package struct BatchRepair {
     private var share: LinkShare
     /// The member from which each lane's last batch came in order.
     private var suppliers: InlineArray<16, ReplicaID?> = InlineArray(repeating: nil)
+    /// When each lane's last lone batch came. Those have no receipts, so only a request repairs one.
+    private var loneAt: InlineArray<16, UInt64> = InlineArray(repeating: 0)
 
     package init(_ settings: EngineSettings) {
         (me, generation) = (settings.core.me, settings.generation)
@@ -75,6 +77,8 @@ package struct BatchRepair {
         if asks[batch.lane.index].dueAt != nil, batch.generation == oldestGap(batch.lane, core) { restart(batch.lane) }
     }
 
+    mutating func noteLone(of lane: ReplicaID, now: UInt64) { loneAt[lane.index] = now }
+
     mutating func noteSupplier(_ member: ReplicaID, of batch: BatchDescriptor, core: borrowing ReplicaCore) {
         guard batch.sequence == (core.lanes.track(batch.lane, batch.generation)?.appended ?? 0) + 1 else { return }
         suppliers[batch.lane.index] = member
@@ -100,7 +104,8 @@ package struct BatchRepair {
             if let packets = network.packets, case let end = queuedUntil(lane, gap, packets, batches.early, core, now),
                 now < end
             {
-                asks[index].putOff(until: end)
+                // A later batch may show meanwhile that this one was lost.
+                asks[index].putOff(until: min(end, now + retryNanoseconds))
                 continue
             }
             let (attempt, isAlongRing) = (asks[index].attempts, ring.carries(lane, core: core, now: now))
@@ -140,6 +145,7 @@ package struct BatchRepair {
         let isArriving = isBegun && last.sequence == next
         let soon = isArriving ? last.at + Self.arrivingNanoseconds : 0
         guard isArriving || ask.attempts == 0, now < last.at + Self.sendingNanoseconds,
+            loneAt[lane.index] + Self.sendingNanoseconds < now,
             core.membership.others.subtracting(packets.excludingOrigins).contains(lane),
             case let owner = core.status(of: lane), owner.pointee.number.generation == generation,
             owner.pointee.sentSequence < next + UInt64(PacketTransport.heldBatches),

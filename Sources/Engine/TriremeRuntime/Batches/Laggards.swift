@@ -17,7 +17,7 @@ struct Laggards: ~Copyable {
     private var payloadBytes = 0
     private let limit: UInt64
     private let window: UInt64
-    private let batchBytes: Int
+    private var batchBytes: Int
     private let generation: Generation
     private let me: ReplicaID
     private let isDurable: Bool
@@ -33,7 +33,9 @@ struct Laggards: ~Copyable {
         waitsForSlowMembers = settings.waitsForSlowMembers
     }
 
-    mutating func noteSealed(payloadBytes bytes: Int) {
+    /// - Parameter fullBytes: where batches end at present, if that is not at their largest size.
+    mutating func noteSealed(payloadBytes bytes: Int, fullBytes: Int?) {
+        batchBytes = fullBytes ?? batchBytes
         payloadBytes += (bytes - payloadBytes) / 64
     }
 

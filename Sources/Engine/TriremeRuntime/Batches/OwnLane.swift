@@ -38,13 +38,15 @@ public struct OwnLane: ~Copyable {
     var maySealEmpty: Bool { empty <= executed }
 
     /// Names the next batch.
-    public mutating func seal(_ submission: Submission, payload: UnsafeRawPointer, now: UInt64) -> BatchDescriptor {
+    public mutating func seal(_ submission: Submission, payload: UnsafeRawPointer, fullBytes: Int? = nil, now: UInt64)
+        -> BatchDescriptor
+    {
         let checksum = trm_crc32c(0, payload, submission.payloadBytes)
         let bytes = UInt32(submission.payloadBytes)
         sealed += 1
         if submission.isEmpty { empty = sealed }
         sealedAt = now
-        laggards.noteSealed(payloadBytes: submission.originalBytes ?? submission.payloadBytes)
+        laggards.noteSealed(payloadBytes: submission.originalBytes ?? submission.payloadBytes, fullBytes: fullBytes)
         let shrunk = submission.originalBytes.map {
             256 * roundedToPages(Limits.headerBytes + $0) / roundedToPages(Limits.headerBytes + submission.payloadBytes)
         }

@@ -14,6 +14,8 @@ package struct Ring: ~Copyable {
     static var answerNanoseconds: UInt64 { 25_000_000 }
     /// Without a batch for so long the link from the member before this one is idle. Distance shifts batches, and does not space them.
     private static var idleLinkNanoseconds: UInt64 { 5_000_000 }
+    /// Links are idle while the ring waits, so they count as full for a while longer.
+    private static var fullNanoseconds: UInt64 { 1_000_000_000 }
     /// The longest pause of a member that the ring waits for.
     private static var pauseNanosecondsMaximum: UInt64 { 100_000_000 }
 
@@ -28,6 +30,8 @@ package struct Ring: ~Copyable {
     private var links = RingLinks()
     /// When the last batch came, of whichever lane.
     private var arrivedAt: UInt64 = 0
+    /// Until when the links count as full.
+    private var fullUntil: UInt64 = 0
 
     package init(_ settings: EngineSettings) {
         (me, way) = (settings.core.me, settings.way)
@@ -55,6 +59,7 @@ package struct Ring: ~Copyable {
         core: inout ReplicaCore
     ) {
         guard core.membership.all.count > 2 else { return }
+        if network.linkBytesPerSecond > 0 { fullUntil = now + Self.fullNanoseconds }
         if isByClock, carriesAny(core: core, now: now) { links.review(core, every: silenceNanoseconds, now: now) }
         guard core.versions.level >= Versions.ringLevel else { return }
         if way == .multicast {
@@ -121,9 +126,11 @@ package struct Ring: ~Copyable {
             let has = receivers.add(next, for: batch, core)
             // While receipts come, the batches that it lacks may only wait for a full link. Its status is a little older than they are.
             let isQueued = packets.map { batch.sequence <= has + 1 + 2 * UInt64($0.batchesOnHop(to: next)) } ?? false
+            // After a pause, a member works off its queue only as fast as the full link lets it.
+            let delay = now < fullUntil ? Self.queuedNanoseconds / 2 : Self.delayNanoseconds
             // One that has fallen behind gets its batches beside the ring: the next one does not wait for it.
             if !isQueued, let lacking = store.cell(batch.lane, batch.generation, has + 1),
-                now - min(now, lacking.pointee.sealedAt) > Self.delayNanoseconds + core.timeouts.roundTrip(to: next)
+                now - min(now, lacking.pointee.sealedAt) > delay + core.timeouts.roundTrip(to: next)
             {
                 receivers.behind.insert(next)
             } else if core.membership.acceptors.contains(next) {
@@ -191,13 +198,18 @@ package struct Ring: ~Copyable {
         return lane
     }
 
-    /// Whether a member is heard, or only pauses as it has done before. To go round it would let later batches overtake those that it holds.
+    /// Whether a member is heard, or may only pause. To go round it would let later batches overtake those that it holds.
     private func isInRing(_ member: ReplicaID, _ core: borrowing ReplicaCore, _ now: UInt64) -> Bool {
-        guard !core.timeouts.isGone(member), !core.status(of: member).pointee.skipsNewBatches else { return false }
+        guard !core.status(of: member).pointee.skipsNewBatches, !core.status(of: member).pointee.isLast else {
+            return false
+        }
         // This replica's own pause does not count, though it reads the batches before the statuses afterwards.
         let silence = core.timeouts.silence(of: member, now: now)
+        // A full link leaves a member no room to catch up with what has gone round it.
+        if now < fullUntil, silence <= 2 * silenceNanoseconds { return true }
         return silence <= silenceNanoseconds && core.timeouts.isOnTime(member, now: now)
-            || silence <= min(2 * core.timeouts.lateness(of: member), Self.pauseNanosecondsMaximum)
+            || !core.timeouts.isGone(member)
+                && silence <= min(2 * core.timeouts.lateness(of: member), Self.pauseNanosecondsMaximum)
     }
     private func isReached(_ member: ReplicaID, _ core: borrowing ReplicaCore, _ now: UInt64) -> Bool {
         isInRing(member, core, now) && !links.isBroken(from: me, to: member)

@@ -139,7 +139,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if compressor.isWanted { compress(&submission) }
         reads.admit(sealed: own.sealed, now: now)
         reads.noteSealed(isEmpty: submission.isEmpty)
-        var batch = own.seal(submission, payload: pool.payload(submission.buffer), now: now)
+        var batch = own.seal(
+            submission, payload: pool.payload(submission.buffer), fullBytes: pool.fullPayloadBytes(commandBytes: 0),
+            now: now)
         batch.due = core.nextBatchDue
         core.note(.sent(sequence: batch.sequence))
         tally.counters.ownBatches += 1
@@ -197,6 +199,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             let buffer = network.takeBuffer()
         else { return }
         pool.payload(buffer).copyMemory(from: message.payload, byteCount: Int(batch.payloadBytes))
+        repair.noteLone(of: batch.lane, now: now)
         receive(batch, buffer: buffer, frame: pool.frame(buffer), isLone: true)
         if from == batch.lane, core.election.role == .sequencer { outbox.send(message, to: .all, network: &network) }
     }

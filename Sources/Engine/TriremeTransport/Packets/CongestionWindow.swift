@@ -125,6 +125,7 @@ struct CongestionWindow {
         cutAt = now
         guard !isStray(loss: loss, now: now) else {
             size = min(size, max(size * 7 / 10, floor(loss: loss), Self.wholeBatchesBytes))
+            if gap.nanoseconds == 0 { lossyUntil = now }
             return
         }
         lossyUntil = congestedUntil

@@ -7,17 +7,28 @@ struct LossSpread {
     private static var streakShareMaximum: Double { 0.35 }
     /// Short bursts hide a shallow queue, so they go on for so long after its last streak.
     private static var memoryNanoseconds: UInt64 { 4_000_000_000 }
+    /// Overtaken packets look like a streak too, until their receipts come. So streaks have to prevail for so long.
+    private static var doubtNanoseconds: UInt64 { 5_000_000 }
+    private static var weight: Double { 1.0 / 32 }
 
-    /// The share of the last sixteen losses or so that continued a streak.
+    /// The share of the last thirty losses or so that continued a streak.
     private var streakShare: Double = 0
+    private var prevailSince: UInt64?
     private var streakyUntil: UInt64 = 0
 
     func isRandom(now: UInt64) -> Bool { now >= streakyUntil }
 
     mutating func noteLoss(packetsSinceLast: UInt64, now: UInt64) {
-        streakShare += ((packetsSinceLast <= Self.streakPackets ? 1 : 0) - streakShare) / 16
+        if let prevailSince, now >= prevailSince + Self.doubtNanoseconds { streakyUntil = now + Self.memoryNanoseconds }
         // Arithmetic on numbers very near 0 is slow.
-        streakShare = max(streakShare, 1e-9)
-        if streakShare > Self.streakShareMaximum { streakyUntil = now + Self.memoryNanoseconds }
+        streakShare = max(
+            1e-9, streakShare + ((packetsSinceLast <= Self.streakPackets ? 1 : 0) - streakShare) * Self.weight)
+        prevailSince = streakShare > Self.streakShareMaximum ? prevailSince ?? now : nil
+    }
+
+    /// A packet that counted as lost has arrived.
+    mutating func noteMistake() {
+        streakShare = max(0, streakShare - Self.weight)
+        if streakShare <= Self.streakShareMaximum { prevailSince = nil }
     }
 }

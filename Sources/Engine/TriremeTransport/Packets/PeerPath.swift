@@ -203,6 +203,7 @@ struct PeerPath {
 
     private mutating func noteMistake(in index: Int, age: UInt64) {
         count(lost: -1, in: index)
+        window.spread.noteMistake()
         let lateness = age - min(age, latestAnswerNanoseconds)
         let wanted = max(lateness + lateness / 4, roundTrip.smoothed / 2)
         reorderNanoseconds = max(reorderNanoseconds, min(wanted, roundTrip.smoothed + Self.firstTimeoutNanoseconds))

@@ -48,23 +48,28 @@ struct OpenBuffer {
 }
 
 extension UDPNetwork {
-    public mutating func next() -> Arrival? { next { true } }
+    public mutating func next() -> Arrival? { next { _ in true } }
 
-    /// For a sender that is not trusted. Each message counts, also one that the transport answers or drops by itself.
+    /// For a sender that is not trusted. Each message counts, also one that the transport answers or drops by itself, and each fragment of a run.
     package mutating func next(messagesLeft: inout Int) -> Arrival? {
-        next {
-            messagesLeft -= 1
+        next { messages in
+            messagesLeft -= messages
             return messagesLeft >= 0
         }
     }
 
     @inline(__always)
-    private mutating func next(while goesOn: () -> Bool) -> Arrival? {
+    private mutating func next(while goesOn: (_ messages: Int) -> Bool) -> Arrival? {
         if let token = sent.pop() { return .sent(token: token) }
         while true {
             while let open = current, open.rest > 0 {
-                guard goesOn() else { return nil }
-                if let arrival = judge(open) { return arrival }
+                guard goesOn(1) else { return nil }
+                let fragments = counters.fragmentsReceived
+                let arrival = judge(open)
+                if counters.fragmentsReceived > fragments + 1 {
+                    _ = goesOn(Int(counters.fragmentsReceived - fragments) - 1)
+                }
+                if let arrival { return arrival }
             }
             if let done = current, done.number >= 0 { recycle(done.role, done.number) }
             current = nil

@@ -155,7 +155,7 @@ extension UDPNetwork {
     private mutating func prepare(_ index: Int) -> Bool {
         var transmission = transmissions[index]
         defer { transmissions[index] = transmission }
-        if packetSends != nil, !transmission.isStamped {
+        if packetSends != nil, level < Versions.receiptLevel, !transmission.isStamped {
             // Later copies of the frame carry the time of the first: the kernel may be reading it.
             framing.stamp(transmissions.header(index), sentAt: trm_realtime_nanoseconds())
             transmission.isStamped = true
