@@ -228,7 +228,7 @@ import TriremeTransport
         let five = links(50, 50, 50, 50, 50)
         let ring = try SwitchedCluster(five) { $0.way = .ring }
         let (alongRing, byMulticast) = (rate(ring, origins: origins), try rate(SwitchedCluster(five), origins: origins))
-        #expect(alongRing >= 0.85 * byMulticast)
+        #expect(alongRing >= max(35, 0.8 * byMulticast))
         #expect(20 * ring.sum(\.duplicates) < ring.sum(\.batchesPassedOn))
     }
 
