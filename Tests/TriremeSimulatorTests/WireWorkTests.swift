@@ -42,8 +42,7 @@ import TriremeSimulator
         let cluster = try SwitchedCluster(links(3, megabits: 10_000))
         let origin = try #require(cluster.report(of: 0).sequencer)
         let follower = (origin + 1) % 3
-        cluster.run(seconds: 1)
-        for bytes in [64, 64, 64, 5_000, 64, 64, 64, 64] {
+        for bytes in Array(repeating: 64, count: 20) + [5_000, 64, 64, 64] {
             _ = cluster.latency(at: origin, payloadBytes: bytes)
             cluster.run(seconds: 0.002)
         }

@@ -24,4 +24,17 @@ let memory = "/dev/shm"
         #expect(symlink(memory, "\(directory.path)/log") == 0)
         #expect(FileSystem.inMemory(beneath: directory.path) == "tmpfs")
     }
+
+    /// The test above links to /dev/shm, where other programs have their files.
+    @Test func aTemporaryDirectoryLeavesWhatItsLinksPointTo() {
+        let other = TemporaryDirectory()
+        #expect(mkdir("\(other.path)/kept", 0o700) == 0)
+        do {
+            let directory = TemporaryDirectory()
+            #expect(symlink(other.path, "\(directory.path)/log") == 0)
+            extendLifetime(directory)
+        }
+        #expect(access("\(other.path)/kept", F_OK) == 0)
+        extendLifetime(other)
+    }
 }

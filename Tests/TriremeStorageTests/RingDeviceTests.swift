@@ -15,6 +15,8 @@ final class TemporaryDirectory {
     }
     deinit { remove(path) }
     private func remove(_ path: String) {
+        // A link goes first, since opendir would follow it.
+        guard unlink(path) != 0 else { return }
         if let directory = opendir(path) {
             while let entry = readdir(directory) {
                 let name = withUnsafePointer(to: &entry.pointee.d_name) {
