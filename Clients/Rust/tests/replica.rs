@@ -78,7 +78,11 @@ fn place(name: &str) -> PathBuf {
 
 fn alone(name: &str, more: &str) -> Options {
     static USED: AtomicU16 = AtomicU16::new(0);
-    let port = env::var("BASE_PORT").map_or(20_000, |port| port.parse().unwrap()) + USED.fetch_add(40, Ordering::Relaxed);
+    // All clusters together have to stay within the 500 ports that the test has taken.
+    let needed = if more.contains("shards") { 40 } else { 20 };
+    let used = USED.fetch_add(needed, Ordering::Relaxed);
+    assert!(used + needed <= 440, "the tests need more ports than they have taken");
+    let port = env::var("BASE_PORT").map_or(20_000, |port| port.parse().unwrap()) + used;
     let json = format!(
         r#"{{"clusterID": "0123456789abcdef0123456789abcdef", "interface": "lo", "group": {{"port": {port}}}, "allowSingleCopy": true, "maximumCommandBytes": 65536,
         "refuseAfterMilliseconds": 60000, "log": {{"segmentMebibytes": 1, "segments": 8}}, "members": [{{"id": 0, "address": "127.0.0.1"}}]{more}}}"#

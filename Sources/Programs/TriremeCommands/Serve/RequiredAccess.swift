@@ -91,7 +91,13 @@ struct RequiredAccess: Sendable {
     private static func resolved(_ path: String) -> String {
         var parts: [Substring] = []
         for part in absolute(path).split(separator: "/") where part != "." {
-            if part == ".." { _ = parts.popLast() } else { parts.append(part) }
+            // Behind a link, ".." leads elsewhere.
+            let folder = "/" + parts.joined(separator: "/")
+            if part == "..", parts.last != "..", (try? FileManager.default.destinationOfSymbolicLink(atPath: folder)) == nil {
+                _ = parts.popLast()
+            } else {
+                parts.append(part)
+            }
         }
         return "/" + parts.joined(separator: "/")
     }
