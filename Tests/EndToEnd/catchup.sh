@@ -21,7 +21,7 @@ endless_load() {
 }
 
 for i in 0 1 2; do start "$i" cluster --format; done
-eventually 60 takes_writes 2 || die "the cluster does not answer"
+for i in 0 1 2; do eventually 60 takes_writes "$i" || die "replica $i does not answer"; done
 load 20000
 eventually 30 stay_equal || die "the states differ after the first load"
 behind=$(counter executedSlot 2)

@@ -29,7 +29,7 @@ load() { # load REPLICA BYTES
 }
 
 for i in 0 1 2; do start "$i" first --format; done
-eventually 60 takes_writes 2 || die "the cluster does not answer"
+for i in 0 1 2; do eventually 60 takes_writes "$i" || die "replica $i does not answer"; done
 load 0 40000
 for settings in low high back; do
     for i in 2 0 1; do

@@ -93,7 +93,9 @@ struct RequiredAccess: Sendable {
         for part in absolute(path).split(separator: "/") where part != "." {
             // Behind a link, ".." leads elsewhere.
             let folder = "/" + parts.joined(separator: "/")
-            if part == "..", parts.last != "..", (try? FileManager.default.destinationOfSymbolicLink(atPath: folder)) == nil {
+            if part == "..", parts.last != "..",
+                (try? FileManager.default.destinationOfSymbolicLink(atPath: folder)) == nil
+            {
                 _ = parts.popLast()
             } else {
                 parts.append(part)
