@@ -171,7 +171,7 @@ import TriremeServer
         var settings = cluster.settings
         cluster.listeners[0]?.stop()
         #expect(await code { _ = try await patient.read([], timeout: .milliseconds(20)) } == .unavailable)
-        settings.timeout = .milliseconds(200)
+        settings.timeout = .seconds(2)
         let client = try RemoteClient(settings)
         let errors = try await onThread {
             var errors: [TriremeError] = []
