@@ -153,7 +153,7 @@ package struct BatchRepair {
         else { return soon }
         if !isArriving {
             guard isBegun || last.sequence < next && !early.holds(lane, generation, next + 1) else { return 0 }
-            // It has left its owner, so only a switch's queue can hold it or its repeated packets.
+            // The batch has left its owner. Its missing packets can only wait in a switch's queue, which is short.
             if isBegun || core.learner.committed[lane.index].sequence >= next {
                 return ask.startedAt + Self.arrivingNanoseconds
             }

@@ -13,8 +13,9 @@ struct BufferFiller {
     /// The length of all commands in the open buffer as long as they can be packed, else 0. For commands that
     /// come one by one, the next buffer begins packed if those in the last one could be; so does the first.
     private var stride = 8
-    /// The bytes at which the open buffer is full, and those of them that its table of envelopes leaves for commands.
+    /// The bytes at which the open buffer is full.
     private var fullBytes: Int = 0
+    /// Those of them that its table of envelopes leaves for commands.
     private var room = 0
     private var table = RunWriter()
 

@@ -23,7 +23,7 @@ struct CongestionWindow {
 
     /// Random loss does not take the window below this. One batch can then leave whole while the one before is repaired.
     private static var wholeBatchesBytes: Int { 2 * Limits.batchBytesMaximum }
-    /// Two batches take a little less at 1 Gbit/s. A longer queue may be what loses the packets.
+    /// A queue of two batches takes a little less than this at 1 Gbit/s. A longer queue may itself lose the packets.
     private static var strayQueueNanoseconds: Double { 1_200_000 }
 
     /// A longer route multiplies the window by at most this, which bounds the harm of a mistake.
@@ -210,7 +210,7 @@ struct CongestionWindow {
         let whole = min(Self.queueBytes * recent.nanoseconds / inflow, Self.queueNanosecondsMaximum)
         // A sender with a large share backs off first, which evens the shares out.
         var own = share > yieldsAbove ?? 1 ? whole / 2 : whole * 0.75 / share.squareRoot()
-        // The only sender on a fast link may use all of it, and so send whole batches.
+        // The only sender on a fast link may keep the whole queue. Its window then holds two batches.
         if yieldsAbove == nil, share > 0.95, whole < Self.queueNanosecondsMaximum { own = whole }
         return max(Self.leastQueueNanoseconds, own, marginNanoseconds)
     }

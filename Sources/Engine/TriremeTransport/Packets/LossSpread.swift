@@ -5,7 +5,7 @@ struct LossSpread {
     /// Even at 5 % of random loss, only a tenth of the losses follow another one so closely.
     private static var streakPackets: UInt64 { 2 }
     private static var streakShareMaximum: Double { 0.35 }
-    /// Short bursts hide a shallow queue, so they go on for so long after its last streak.
+    /// A shallow queue loses no streaks while the sender keeps its bursts short. So the sender remembers a streak for so long.
     private static var memoryNanoseconds: UInt64 { 4_000_000_000 }
     /// Overtaken packets look like a streak too, until their receipts come. So streaks have to prevail for so long.
     private static var doubtNanoseconds: UInt64 { 5_000_000 }

@@ -36,7 +36,7 @@ struct OpenBuffer {
         UnsafeMutableRawBufferPointer(start: payload, count: datagramRest > 0 ? datagramRest : min(segmentBytes, rest))
     }
 
-    /// The bytes of the datagrams behind one that was not begun.
+    /// The bytes of the datagrams behind the next one; 0 in the middle of a datagram.
     var joinedBytes: Int { datagramRest > 0 ? 0 : max(0, rest - segmentBytes) }
 
     /// Moves past the first `count` bytes of ``datagram``, or past whole datagrams.
