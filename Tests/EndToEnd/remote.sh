@@ -65,7 +65,8 @@ refuses 'lacks the permission administer' as bob 1 member add --address 127.0.0.
 says "--join https://$(at 0) --authority .* --user alice" as alice 0 member add --address 127.0.0.1 --role witness --force
 "$TRIREME" serve --data added --join "$(at 0)" --user bob --secret-file bob.secret --authority ca.pem --certificate client.pem --private-key client.key >3.log 2>&1 &
 CHILDREN+=($!)
-eventually 60 grep -qs 'this replica was promoted' 3.log || die "the added member does not join through TLS"
+# A member that catches up between two of the log's looks at its role is never named a learner there.
+eventually 60 grep -qsE 'this replica (was promoted to|is a) witness' 3.log || die "the added member does not join through TLS"
 says '"role": "witness"' as bob 3 member file
 says 'Member 3 was removed' as alice 3 member remove 3 --force
 eventually 30 as bob 0 member ok-to-stop 2 >/dev/null 2>&1 || die "the others do not go on without the witness"
