@@ -42,6 +42,9 @@ says 'enp5s0: the MTU is 1500; 9000' checked
 says 'enp5s0: gro is off.*run ethtool -K enp5s0 gro on' checked
 on 3 ethtool -K enp5s0 gro on
 says 'enp5s0: gro is on' checked
+on 3 ethtool -K enp5s0 tx off >/dev/null
+read -ra advice <<<"$(checked | sed -n 's/.*tx-udp-segmentation is off.*; run //p')"
+on 3 "${advice[@]}" >/dev/null
 says 'enp5s0: tx-udp-segmentation is on' checked
 say "cards: clients come over IPv4 and IPv6, and the reactor is on the planned CPU $planned"
 

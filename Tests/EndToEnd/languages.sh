@@ -5,6 +5,9 @@
 # INSTALLED=PREFIX tests the library there, instead of installing one. NO_NAMESPACES=1 switches a host off with SIGSTOP, as without root.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
+# glibc frees a thread's last dlerror() only after the leak checker has stopped looking at that thread.
+echo leak:_dlerror_run >"$WORK/leaks.txt"
+export LSAN_OPTIONS=suppressions=$WORK/leaks.txt:print_suppressions=0
 HERE=$(cd "$(dirname "$0")" && pwd)
 [ $# != 0 ] || set -- c cpp rust gateway header traps crate sanitizer clients access switched-off
 PATH=$PATH:${CARGO_HOME:-${HOME:-/root}/.cargo}/bin

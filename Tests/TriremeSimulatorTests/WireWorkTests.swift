@@ -73,6 +73,17 @@ import TriremeSimulator
         cluster.run(seconds: 1)
         for id in 0..<origins { cluster.offer(at: id, commandsPerSecond: 10_000 / Double(origins), bytes: 1_000) }
         cluster.run(seconds: 1)
-        #expect(cluster.megabits(seconds: 3) >= 7)
+        let elections = cluster.sum(\.elections)
+        #expect(cluster.megabits(seconds: 3) >= 7 && cluster.sum(\.elections) == elections)
+    }
+
+    /// Each batch takes longer than the usual stuck timeout.
+    @Test func theLargestCommandsOnASlowLinkCauseNoElections() throws {
+        let cluster = try SwitchedCluster(links(15, megabits: 20))
+        cluster.run(seconds: 2)
+        cluster.submit(at: 0..<15)
+        cluster.run(seconds: 2)
+        let elections = cluster.sum(\.elections)
+        #expect(cluster.megabits(seconds: 2) >= 7 && cluster.sum(\.elections) == elections)
     }
 }

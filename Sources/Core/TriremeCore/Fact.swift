@@ -23,6 +23,8 @@ public enum Fact {
     case disk(of: ReplicaID, nanoseconds: UInt64, isWriting: Bool)
     /// The other members whose links are too slow for the load. They count as slow members.
     case slowLinks(MemberSet)
+    /// What this replica's batches get of a full link; 0 while none is full.
+    case linkShare(bytesPerSecond: UInt64)
     /// The members whose states a majority has outvoted. None of them is promoted.
     case outvoted(MemberSet)
     /// Whether the operator has rejected this replica's state, so that it takes another member's snapshot.

@@ -169,6 +169,7 @@ public struct ReplicaCore: ~Copyable {
         case .disk(let member, let nanoseconds, let isWriting):
             timeouts.noteDisk(of: member, nanoseconds: nanoseconds, isWriting: isWriting)
         case .slowLinks(let members): timeouts.slowLinks = members
+        case .linkShare(let rate): timeouts.noteLinkShare(bytesPerSecond: rate)
         case .outvoted(let members): outvoted = members
         case .rejectsState(let isRejected): snapshot.isRejected = isRejected
         case .restoresSnapshot(let isRestoring): reports.isRestoring = isRestoring

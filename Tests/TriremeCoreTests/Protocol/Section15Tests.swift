@@ -73,9 +73,23 @@ private final class Observer {
         observer.run(milliseconds: 20, silent: [1])
         observer.timeouts.noteGone(ReplicaID(1))
         observer.run(milliseconds: 240_000)
-        #expect(observer.suspicion == 50)
+        #expect(observer.suspicion == 50 && observer.timeouts.lateness(of: ReplicaID(2)) == 0)
         observer.run(milliseconds: 120_000)
         #expect(observer.suspicion == 4)
+    }
+    @Test func itCoversStatusesThatKeepApart() {
+        let observer = Observer(members: 15)
+        observer.run(milliseconds: 4_000)
+        observer.run(milliseconds: 200, heartbeats: Array(repeating: 3, count: 15))
+        #expect(observer.suspicion == 10)
+        observer.run(milliseconds: 4_000)
+        #expect(observer.suspicion == 4)
+    }
+    @Test(arguments: [(0, 500), (1_000_000, 500), (122_880, 1_500), (1, 3_000)] as [(UInt64, UInt64)])
+    func aSlotMayWaitForThreeBatchesOnAFullLink(bytesPerSecond: UInt64, milliseconds: UInt64) {
+        let observer = Observer()
+        observer.timeouts.noteLinkShare(bytesPerSecond: bytesPerSecond)
+        #expect(observer.timeouts.stuck == milliseconds * ms)
     }
     @Test func neitherAnOutageNorAnOwnPauseRaisesIt() {
         let observer = Observer()

@@ -13,6 +13,8 @@ public struct Timeouts: ~Copyable {
     /// The round trip to the members that an election needs, and the time of a durable write there and here.
     private var electionRoundTrip: UInt64 = 0
     private var electionDisk: UInt64 = 0
+    /// The time that the largest batch takes at this replica's share of a full link.
+    private var batchNanoseconds: UInt64 = 0
 
     private var roundTrips: RoundTrips
     private var lateness: Lateness
@@ -56,8 +58,9 @@ public struct Timeouts: ~Copyable {
         return limited(wait << min(ballots - min(ballots, 1), 3), atLeast: least)
     }
     /// How long a slot may stay undecided under a sequencer that is heard. Doubles each time that happens again, up to four times.
+    /// It covers three batches on a full link, since another sequencer would not make them arrive sooner.
     public var stuck: UInt64 {
-        let least = max(timing.stuckNanoseconds, suspicion + timing.suspicionNanoseconds)
+        let least = max(timing.stuckNanoseconds, suspicion + timing.suspicionNanoseconds, 3 * batchNanoseconds)
         return limited((least + 4 * disk + 4 * electionRoundTrip) << min(stalls - min(stalls, 1), 2), atLeast: least)
     }
     /// How long to wait for a member's answer before asking again.
@@ -112,6 +115,11 @@ public struct Timeouts: ~Copyable {
     public mutating func noteDisk(of member: ReplicaID, nanoseconds: UInt64, isWriting: Bool) {
         disks[member.index] = min(nanoseconds, timing.longestNanoseconds)
         if isWriting { writing.insert(member) } else { writing.remove(member) }
+    }
+    /// A link that carries next to nothing is broken, and must not put an election off for long.
+    package mutating func noteLinkShare(bytesPerSecond rate: UInt64) {
+        batchNanoseconds =
+            rate == 0 ? 0 : min(UInt64(Limits.batchBytesMaximum) * 1_000_000_000 / rate, 2 * timing.stuckNanoseconds)
     }
     package mutating func notePause(_ nanoseconds: UInt64) { lateness.notePause(nanoseconds) }
     package mutating func noteGone(_ member: ReplicaID) { lateness.noteGone(member) }
@@ -202,7 +210,7 @@ public struct Timeouts: ~Copyable {
         (slow, brake) = (SlowMembers(timing), StatusBrake())
         distantMembers = MemberSet()
         (ballots, stalls, updatedAt, startedAt, probedAt) = (0, 0, StateWalk.now, nil, nil)
-        (quorumRoundTrip, disk, electionRoundTrip, electionDisk) = (0, 0, 0, 0)
+        (quorumRoundTrip, disk, electionRoundTrip, electionDisk, batchNanoseconds) = (0, 0, 0, 0, 0)
         suspicion = bounded(timing.suspicionNanoseconds)
     }
 }

@@ -195,11 +195,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             if batch.generation == settings.generation { lone.noteReturn(of: batch.sequence, now: now) }
             return
         }
+        repair.noteLone(of: batch.lane, now: now)
         guard trm_crc32c(0, message.payload, Int(batch.payloadBytes)) == batch.payloadChecksum,
             let buffer = network.takeBuffer()
         else { return }
         pool.payload(buffer).copyMemory(from: message.payload, byteCount: Int(batch.payloadBytes))
-        repair.noteLone(of: batch.lane, now: now)
         receive(batch, buffer: buffer, frame: pool.frame(buffer), isLone: true)
         if from == batch.lane, core.election.role == .sequencer { outbox.send(message, to: .all, network: &network) }
     }

@@ -56,6 +56,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         considerStandstill()
         if let packets = network.packets {
             pool.fitBatches(sendBytes: network.sendBytes, linkBytesPerSecond: packets.linkBytesPerSecond)
+            core.note(.linkShare(bytesPerSecond: packets.linkBytesPerSecond))
             slowLinks.review(packets, core: &core, now: now)
             SlowLinkWatch.spareMembers(of: packets, skipsNewBatches: transfer.receiver.skipsNewBatches, core: core)
         }

@@ -19,10 +19,12 @@ struct LossSpread {
     func isRandom(now: UInt64) -> Bool { now >= streakyUntil }
 
     mutating func noteLoss(packetsSinceLast: UInt64, now: UInt64) {
-        if let prevailSince, now >= prevailSince + Self.doubtNanoseconds { streakyUntil = now + Self.memoryNanoseconds }
+        let isStreak = packetsSinceLast <= Self.streakPackets
+        if isStreak, let prevailSince, now >= prevailSince + Self.doubtNanoseconds {
+            streakyUntil = now + Self.memoryNanoseconds
+        }
         // Arithmetic on numbers very near 0 is slow.
-        streakShare = max(
-            1e-9, streakShare + ((packetsSinceLast <= Self.streakPackets ? 1 : 0) - streakShare) * Self.weight)
+        streakShare = max(1e-9, streakShare + ((isStreak ? 1 : 0) - streakShare) * Self.weight)
         prevailSince = streakShare > Self.streakShareMaximum ? prevailSince ?? now : nil
     }
 

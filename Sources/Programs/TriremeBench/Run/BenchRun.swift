@@ -271,7 +271,7 @@ package final class BenchRun {
         "\(options.replicas) replicas, \(options.durability == .disk ? "durable" : "in memory"), "
             + "\(options.commandBytes)-byte commands of the \(service.name) service, "
             + (options.encrypts ? "encrypted, " : "")
-            + (options.mtu.map { "MTU \($0), " } ?? "")
+            + (options.mtu.map { "MTU at most \($0), " } ?? "")
             + (options.clients == .remote ? "clients over TCP, " : "")
             + options.taskWords
             + (options.sessions.map { "\(Format.grouped(max($0, lanes))) sessions, " } ?? "")

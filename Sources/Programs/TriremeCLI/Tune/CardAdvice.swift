@@ -6,10 +6,14 @@ import TriremeTerminal
 /// No profile wants these: the network decides the MTU, and the driver decides which offloads exist. So they do not change the exit code.
 struct CardAdvice {
     private static var jumboBytes: Int { 8_000 }
-    private static var features: [(name: String, kernelName: String, withoutIt: String)] {
+    private static var features: [(name: String, kernelName: String, switches: String, withoutIt: String)] {
         [
-            ("gro", "rx-gro", "the replica receives each packet by itself"),
-            ("tx-udp-segmentation", "tx-udp-segmentation", "the kernel cuts each batch into packets"),
+            ("gro", "rx-gro", "gro on", "the replica receives each packet by itself"),
+            // A card segments only if it also computes the checksums.
+            (
+                "tx-udp-segmentation", "tx-udp-segmentation", "tx on tx-udp-segmentation on",
+                "the kernel cuts each batch into packets"
+            ),
         ]
     }
 
@@ -38,7 +42,7 @@ struct CardAdvice {
             guard flags & TRM_FEATURE_ON == 0 else { return "\(subject) is on" }
             let remedy: String =
                 flags & TRM_FEATURE_CHANGEABLE == 0
-                ? "this card or its driver cannot do it" : "run ethtool -K \(port.printable) \(feature.name) on"
+                ? "this card or its driver cannot do it" : "run ethtool -K \(port.printable) \(feature.switches)"
             return "\(subject) is off, so \(feature.withoutIt); \(remedy)"
         }
     }
