@@ -77,6 +77,15 @@ import TriremeSimulator
         #expect(cluster.megabits(seconds: 3) >= 7 && cluster.sum(\.elections) == elections)
     }
 
+    /// The port of the member that sends least keeps a queue, which must not pass for distance.
+    @Test func noMemberCountsAsSlowOnEqualLinks() throws {
+        let cluster = try SwitchedCluster(links(7, megabits: 20))
+        cluster.run(seconds: 1)
+        cluster.submit(at: 0..<7)
+        cluster.run(seconds: 8)
+        #expect((0..<7).flatMap(cluster.changes) == [])
+    }
+
     /// Each batch takes longer than the usual stuck timeout.
     @Test func theLargestCommandsOnASlowLinkCauseNoElections() throws {
         let cluster = try SwitchedCluster(links(15, megabits: 20))

@@ -36,6 +36,8 @@ struct CongestionWindow {
         var mostInFlight: Int = 0
         var leastQueue: Double = .infinity
         var hasLoss: Bool = false
+        /// Whether a batch left in parts, since some member's window had no room for it.
+        var wasHeldBack: Bool = false
     }
 
     var packetBytes: Int = 1_408
@@ -94,6 +96,7 @@ struct CongestionWindow {
             + (margin < 0 ? 0 : Int(min(bytesPerNanosecond * (delay.base + margin), Double(Self.bytesMaximum))))
     }
 
+    mutating func noteHeldBack() { round.wasHeldBack = true }
     mutating func noteSent(_ sent: Int, inFlight: Int, now: UInt64) {
         round.mostInFlight = max(round.mostInFlight, inFlight)
         // The group may not wait for this member. Its packets must not put the repeats off for ever.
@@ -180,6 +183,10 @@ struct CongestionWindow {
         )
         gap.endRound(hasLoss: round.hasLoss, loss: loss, now: now)
         let loss = gap.avoidable(loss, now: now)
+        // While another member's window limits the group, this one stays large. Many senders could fill the queue here without noticing it.
+        if round.wasHeldBack, !isUsed, round.leastQueue > queueTarget {
+            size = 2 * max(round.mostInFlight, wasInFlight)
+        }
         guard isUsed else { return }
         let (queue, target) = (round.leastQueue, queueTarget)
         if queue > target / 2 { noteCongestion(isOverload: true, now: now) }

@@ -268,6 +268,7 @@ struct PacketSender {
         let number = flow == .group ? group.next : direct[target].next
         for member in tracked {
             paths[member.index].window.packetBytes = slicing.sliceBytes
+            if allowed < wanted { paths[member.index].window.noteHeldBack() }
             paths[member.index].noteSent(bytes: bytes, in: flow, from: number, request: request, now: now)
         }
         var packet = SentPacket(sentAt: now, slice: slice, inFlight: tracked, request: request)

@@ -66,7 +66,7 @@ public final class PacketTransport {
 
     /// - Parameter skipping: the members that want no new batches while they catch up. This replica may be among them.
     public func follow(distant: MemberSet, skipping: MemberSet) {
-        (sender.distant, self.skipping) = (distant, skipping)
+        (sender.distant, self.skipping) = (distant.subtracting(slowLinks.crowded(among: distant, now: now)), skipping)
     }
 
     // MARK: The way in

@@ -24,6 +24,9 @@ struct SlowLinkJudge {
     /// A slow member is taken back once it has kept up for so long.
     private static var probationNanoseconds: UInt64 { 1_000_000_000 }
 
+    /// The group waits so long for a spared member whose port was full although its link is as fast as any.
+    private static var crowdedNanoseconds: UInt64 { 8_000_000_000 }
+
     /// A queue or a loss beyond these shows that a link gets more than it carries.
     private static var overrun: (queueNanoseconds: Double, loss: Double) { (30_000_000, 0.1) }
 
@@ -46,6 +49,15 @@ struct SlowLinkJudge {
 
     /// The end of the last period in which the group overran each member.
     private var overrunAt: InlineArray<16, UInt64> = InlineArray(repeating: .max)
+
+    private var crowdedUntil: InlineArray<16, UInt64> = InlineArray(repeating: 0)
+
+    /// Those of these members whose ports many senders have filled. A queue that lasts looks like distance, and sparing the member would let it grow.
+    func crowded(among members: MemberSet, now: UInt64) -> MemberSet {
+        var crowded = MemberSet()
+        for member in members where now < crowdedUntil[member.index] { crowded.insert(member) }
+        return crowded
+    }
 
     /// Whether trials are sending a member more than its link seems to carry.
     func isOverrunning(_ member: ReplicaID) -> Bool { failed[member.index] > 0 }
@@ -80,19 +92,28 @@ struct SlowLinkJudge {
         spared member: ReplicaID, queueNanoseconds: Double, loss: Double, _ totals: Totals, now: UInt64
     ) {
         let (own, hasQueue) = (delivered(to: member, totals), queueNanoseconds > Self.overrun.queueNanoseconds)
-        let enough = own + own / 16 + UInt64(Limits.batchBytesMaximum)
-        guard own > 0, hasQueue || loss > Self.overrun.loss,
-            MemberSet.first(Limits.members).contains(where: { delivered(to: $0, totals) > enough })
-        else { return }
+        guard own > 0, hasQueue || loss > Self.overrun.loss else { return }
+        func isOutrun(by bytes: (ReplicaID) -> UInt64) -> Bool {
+            let enough = bytes(member) + bytes(member) / 16 + UInt64(Limits.batchBytesMaximum)
+            return MemberSet.first(Limits.members).contains { bytes($0) > enough }
+        }
+        guard isOutrun(by: { inflow(to: $0, totals) }) else {
+            let isShared = inflow(to: member, totals) > own + own / 2
+            if hasQueue, isShared { crowdedUntil[member.index] = now + Self.crowdedNanoseconds }
+            return
+        }
+        guard isOutrun(by: { delivered(to: $0, totals) }) else { return }
         // A short outage also loses packets, but hardly in two periods.
         guard exchange(&overrunAt[member.index], with: now) == began.at || hasQueue else { return }
-        let inflow = totals.inflow[member.index] &- began.totals.inflow[member.index]
         (capacities[member.index], behindAt[member.index]) = (
-            Double(inflow) * 1e9 / Double(max(1, now - began.at)), now
+            Double(inflow(to: member, totals)) * 1e9 / Double(max(1, now - began.at)), now
         )
         slow.insert(member)
     }
 
+    private func inflow(to member: ReplicaID, _ totals: Totals) -> UInt64 {
+        totals.inflow[member.index] - min(totals.inflow[member.index], began.totals.inflow[member.index])
+    }
     private func delivered(to member: ReplicaID, _ totals: Totals) -> UInt64 {
         totals.delivered[member.index] - min(totals.delivered[member.index], began.totals.delivered[member.index])
     }
@@ -100,8 +121,7 @@ struct SlowLinkJudge {
     private mutating func beginTrial(_ totals: Totals, elapsed: UInt64, now: UInt64, _ isQuorum: (MemberSet) -> Bool) {
         var suspects = MemberSet()
         for member in MemberSet.first(Limits.members) where 5 * braked[member.index] >= 2 * elapsed {
-            let inflow = totals.inflow[member.index] &- began.totals.inflow[member.index]
-            let capacity = Double(inflow) * 1e9 / Double(waited)
+            let capacity = Double(inflow(to: member, totals)) * 1e9 / Double(waited)
             // The pause is for a link that has not changed.
             if capacity < capacities[member.index] / 2 { nextTrialAt = now }
             if now >= nextTrialAt { capacities[member.index] = capacity }
