@@ -86,6 +86,16 @@ import TriremeSimulator
         #expect((0..<7).flatMap(cluster.changes) == [])
     }
 
+    /// It gets more than either origin, since these do not receive their own batches.
+    @Test func twoNearOriginsLeaveADistantMemberWithASlowLinkBehind() throws {
+        let cluster = try SwitchedCluster(PacketSwitch(megabits: [200, 200, 60], queueBytes: 1_000_000))
+        cluster.move(2, awayByNanoseconds: 20_000_000)
+        cluster.run(seconds: 5)
+        for id in 0..<2 { cluster.offer(at: id, commandsPerSecond: 6_250, bytes: 1_000) }
+        cluster.run(seconds: 2)
+        #expect(cluster.megabits(seconds: 2) >= 95)
+    }
+
     /// Each batch takes longer than the usual stuck timeout.
     @Test func theLargestCommandsOnASlowLinkCauseNoElections() throws {
         let cluster = try SwitchedCluster(links(15, megabits: 20))

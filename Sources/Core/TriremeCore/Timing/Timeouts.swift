@@ -118,8 +118,8 @@ public struct Timeouts: ~Copyable {
     }
     /// A link that carries next to nothing is broken, and must not put an election off for long.
     package mutating func noteLinkShare(bytesPerSecond rate: UInt64) {
-        batchNanoseconds =
-            rate == 0 ? 0 : min(UInt64(Limits.batchBytesMaximum) * 1_000_000_000 / rate, 2 * timing.stuckNanoseconds)
+        let most = min(2 * timing.stuckNanoseconds, timing.longestNanoseconds / 3)
+        batchNanoseconds = rate == 0 ? 0 : min(UInt64(Limits.batchBytesMaximum) * 1_000_000_000 / rate, most)
     }
     package mutating func notePause(_ nanoseconds: UInt64) { lateness.notePause(nanoseconds) }
     package mutating func noteGone(_ member: ReplicaID) { lateness.noteGone(member) }

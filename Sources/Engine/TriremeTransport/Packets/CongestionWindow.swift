@@ -51,6 +51,8 @@ struct CongestionWindow {
     private var mostInflow: Double = 0
     private var wasInFlight: Int = 0
     private(set) var delay: PathDelay = PathDelay()
+    /// The least round trip on the present route. ``delay`` forgets it, and then takes a queue that lasts for the path.
+    private(set) var shortestRoundTrip: Double = .infinity
     private var route: RouteWatch = RouteWatch()
     /// The window before the delay jumped. The jump looks like a queue until ``route`` has confirmed it.
     private var beforeJump: (size: Int, congestedUntil: UInt64, overloadedUntil: UInt64) = (0, 0, 0)
@@ -158,12 +160,14 @@ struct CongestionWindow {
         let growth = min(Double(roundTrip) / max(1, delay.leastRoundTrip), Self.routeGrowthMaximum)
         // Losses show a full queue, which other traffic may have filled at once.
         if isUsed, now >= lossyUntil { size = min(Int(Double(size) * growth), Self.bytesMaximum) }
+        shortestRoundTrip = .infinity
         (delay, round) = (PathDelay(), Round(beganAt: now, mostInFlight: size))
         return true
     }
 
     mutating func note(_ sample: PathDelay.Sample, loss: Double, inFlight: Int, now: UInt64) {
         delay.note(sample, now: now)
+        shortestRoundTrip = min(shortestRoundTrip, delay.leastRoundTrip)
         round.leastQueue = min(round.leastQueue, delay.latestQueue)
         guard sample.sentAt >= round.beganAt else { return }
         endRound(sample, loss: loss, now: now)

@@ -213,6 +213,12 @@ struct PacketSender {
         return spared
     }
 
+    /// Whether a member's route has been about as short as any.
+    func wasNear(_ member: ReplicaID) -> Bool {
+        let own = paths[member.index].window.shortestRoundTrip
+        return others.allSatisfy { own < 2 * paths[$0.index].window.shortestRoundTrip + 6_000_000 }
+    }
+
     /// The members that the group has spared since the last call.
     mutating func takeSpared() -> MemberSet { exchange(&wereSpared, with: MemberSet()) }
 

@@ -225,7 +225,8 @@ public final class PacketTransport {
         }
         for member in sender.takeSpared().intersection(sender.distant) where slowLinks.onTrial.isEmpty {
             slowLinks.review(
-                spared: member, queueNanoseconds: sender.paths[member.index].window.delay.latestQueue,
+                spared: member, wasNear: sender.wasNear(member),
+                queueNanoseconds: sender.paths[member.index].window.delay.latestQueue,
                 loss: sender.paths[member.index].loss, totals, now: now)
         }
         slowLinks.review(totals, roundTrip: roundTrip, now: now, isQuorum: isQuorum)

@@ -89,7 +89,7 @@ struct SlowLinkJudge {
     /// The group never waits for a spared member, so each period is a trial. An overrun link loses heartbeats and catch-ups too, so the member
     /// is left behind at once. Call it before the period's own review.
     mutating func review(
-        spared member: ReplicaID, queueNanoseconds: Double, loss: Double, _ totals: Totals, now: UInt64
+        spared member: ReplicaID, wasNear: Bool, queueNanoseconds: Double, loss: Double, _ totals: Totals, now: UInt64
     ) {
         let (own, hasQueue) = (delivered(to: member, totals), queueNanoseconds > Self.overrun.queueNanoseconds)
         guard own > 0, hasQueue || loss > Self.overrun.loss else { return }
@@ -97,9 +97,8 @@ struct SlowLinkJudge {
             let enough = bytes(member) + bytes(member) / 16 + UInt64(Limits.batchBytesMaximum)
             return MemberSet.first(Limits.members).contains { bytes($0) > enough }
         }
-        guard isOutrun(by: { inflow(to: $0, totals) }) else {
-            let isShared = inflow(to: member, totals) > own + own / 2
-            if hasQueue, isShared { crowdedUntil[member.index] = now + Self.crowdedNanoseconds }
+        if wasNear, hasQueue, inflow(to: member, totals) > own + own / 2, !isOutrun(by: { inflow(to: $0, totals) }) {
+            crowdedUntil[member.index] = now + Self.crowdedNanoseconds
             return
         }
         guard isOutrun(by: { delivered(to: $0, totals) }) else { return }
@@ -158,6 +157,7 @@ struct SlowLinkJudge {
         }
     }
     mutating func takeBack(_ members: MemberSet) {
+        for member in members { crowdedUntil[member.index] = 0 }
         (slow, onTrial) = (slow.subtracting(members), onTrial.subtracting(members))
     }
 }
