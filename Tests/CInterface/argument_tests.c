@@ -108,7 +108,10 @@ void test_wrong_options(void) {
     // A machine from an older header has no `query`, whatever follows it in memory.
     OK(OPEN_WITH(c.machine.size = offsetof(trireme_machine, query)));
     c.replicas[0] = replica;
-    FAILS(OPEN_WITH(options.flags = 0), TRIREME_LOCKED, "");
+    // `create` might empty the running replica's files.
+    int created = c.observers[0].created;
+    FAILS(OPEN_WITH(options.flags = 0), TRIREME_LOCKED, "stop that one first");
+    CHECK(c.observers[0].created == created);
     EVENTUALLY(status_of(c.replicas[0]).is_ready);
     trireme_client *client = attach(c.replicas[0]);
     CHECK(execute(client, ADD, 0, 2) == 2);

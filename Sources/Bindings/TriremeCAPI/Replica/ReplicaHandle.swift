@@ -27,6 +27,8 @@ final class ReplicaHandle: @unchecked Sendable {
             throw .argument(
                 "machine is NULL, and member \(id) is a \(role.rawValue); only a witness needs no state machine")
         }
+        let claim = try StartClaim(absolute(directory))
+        defer { extendLifetime(claim) }
         var states: CallbackStates?
         if let machine = options.machine, role != .witness, substitute == nil {
             states = try CallbackStates(

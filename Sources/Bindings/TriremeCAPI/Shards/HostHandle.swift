@@ -74,6 +74,8 @@ final class HostHandle: @unchecked Sendable {
 
     init(_ options: trireme_options) throws(TriremeError) {
         let (configuration, directory) = try ReplicaHandle.checked(options)
+        let claim = try StartClaim(absolute(directory))
+        defer { extendLifetime(claim) }
         let (notices, started) = (Notices(options), Started())
         let machines = try Machines(options, configuration)
         var start = HostStart(
