@@ -41,6 +41,15 @@ import TriremeRuntime
         #expect((20..<200).contains(looks))
     }
 
+    @Test func aStateMachineThatWaitsLeavesTheReactorUntilItStopsWaiting() {
+        var choice = ExecutionChoice(.automatic, partitions: 1, processors: 2)
+        let waiting = ExecutionLoad(elapsed: 100_000_000, reactor: 1_000_000, executing: 20_000_000, commands: 4)
+        #expect((0..<200).map { _ in choice.review(waiting) }.dropFirst().allSatisfy { $0 == 1 })
+        #expect(choice.sentence(isFirst: false).contains("waits"))
+        for _ in 0..<200 { _ = choice.review(ExecutionLoad(elapsed: 100_000_000, reactor: 1_000_000)) }
+        #expect(choice.threads == 0)
+    }
+
     @Test(arguments: [(1_000 as UInt64, 2, 2, 2), (30, 2, 2, 1), (1_000, 8, 8, 7), (30, 8, 16, 8), (1_000, 64, 16, 15)])
     func partitionsGetAsManyThreadsAsPay(cost: UInt64, partitions: Int, processors: Int, threads: Int) {
         var choice = ExecutionChoice(.automatic, partitions: partitions, processors: processors)

@@ -42,6 +42,8 @@ package struct ExecutionChoice {
     package private(set) var threads = 0
     /// Looks in a row that spoke for another number.
     private var looks = 0
+    /// Whether the state machine has left the reactor because it waits, as for its disk.
+    private var hasWaited: Bool = false
     /// Of the last look at which commands were executed: what one costs, and what ordering it costs, in nanoseconds.
     private(set) var commandNanoseconds = 0.0
     private(set) var orderNanoseconds = 0.0
@@ -85,11 +87,15 @@ package struct ExecutionChoice {
         if threads == 0 {
             // Worth a thread's wake-ups where the reactor is busy, and a good part of that is execution.
             let isBusy = Double(load.reactor) > 0.5 * elapsed && Double(load.executing) > 0.15 * elapsed
-            looks = isBusy ? looks + 1 : 0
+            // Waiting takes no processor time, but the reactor can neither vote nor order meanwhile.
+            hasWaited = Double(load.executing) > Double(load.reactor) + 0.1 * elapsed
+            looks = isBusy || hasWaited ? looks + 1 : 0
             if looks >= Self.looksBeforeThreads { change(to: bestThreads) }
         } else {
             // One thread could do it all with ease.
-            let isIdle = Double(load.reactor + load.executing) < 0.3 * elapsed
+            let isIdle =
+                Double(load.reactor + load.executing) < 0.3 * elapsed
+                && (!hasWaited || Double(load.executing) < 0.03 * elapsed)
             looks = isIdle ? looks + 1 : 0
             if looks >= Self.looksBeforeNone { change(to: 0) }
         }
@@ -129,6 +135,7 @@ package struct ExecutionChoice {
         guard mayChange else { return "since this replica has one CPU" }
         if isFirst { return "until the load calls for threads of its own" }
         if threads == 0 { return "since there is little to do" }
+        if hasWaited { return "since the state machine waits, as for a disk" }
         func time(_ nanoseconds: Double) -> String { "\((nanoseconds / 10).rounded() / 100) µs" }
         return "since a command takes \(time(commandNanoseconds)) to execute and \(time(orderNanoseconds)) to order"
     }
