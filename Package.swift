@@ -165,7 +165,7 @@ let keyValue = layer(
 let bindings = layer(
     "Sources/Bindings",
     module(
-        "TriremeCAPI", "CCallbackGate", "COlderGlibc", "CTriremeAPI", "Trireme", "TriremeClient",
+        "TriremeCAPI", "CCallbackGate", "COlderGlibc", "CTrireme", "CTriremeAPI", "Trireme", "TriremeClient",
         "TriremeClientProtocol", "TriremeCore", "TriremeExecution",
         "TriremeRuntime", "TriremeServer", "TriremeShards", admin, logging),
     module("TriremeCTesting", "CTriremeAPI", "Trireme", "TriremeCAPI", "TriremeCore", "TriremeTesting"),

@@ -121,7 +121,9 @@ void test_recover(void) {
     trireme_options options = options_of(&c, 1, 0);
     trireme_recovery recovery = {.size = sizeof recovery, .path = path, .accepts_loss = declines};
     trireme_backup_summary summary = {.size = sizeof summary};
+    int created = c.observers[1].created;
     FAILS(trireme_recover(&options, &recovery, NULL, &error), TRIREME_LOCKED, "");
+    CHECK(c.observers[1].created == created);
     end_cluster(&c);
     FAILS(trireme_recover(&options, &recovery, NULL, &error), TRIREME_STOPPED, "no file was written");
     CHECK(survival.member == 1 && survival.slot >= poison && !survival.is_damaged && access(path, F_OK) != 0);

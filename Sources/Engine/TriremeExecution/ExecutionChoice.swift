@@ -78,6 +78,8 @@ package struct ExecutionChoice {
     /// Looks a tenth of a second apart.
     private static let looksBeforeThreads = 2
     private static let looksBeforeNone = 50
+    /// One long wait falls into a single look, however long it is.
+    private static let stallNanoseconds: UInt64 = 100_000_000
 
     /// Takes a look's figures and returns how many threads shall execute from here on.
     package mutating func review(_ load: ExecutionLoad) -> Int {
@@ -90,7 +92,8 @@ package struct ExecutionChoice {
             // Waiting takes no processor time, but the reactor can neither vote nor order meanwhile.
             hasWaited = Double(load.executing) > Double(load.reactor) + 0.1 * elapsed
             looks = isBusy || hasWaited ? looks + 1 : 0
-            if looks >= Self.looksBeforeThreads { change(to: bestThreads) }
+            let hasStalled = load.executing > load.reactor + Self.stallNanoseconds
+            if looks >= Self.looksBeforeThreads || hasStalled { change(to: bestThreads) }
         } else {
             // One thread could do it all with ease.
             let isIdle =
@@ -135,7 +138,7 @@ package struct ExecutionChoice {
         guard mayChange else { return "since this replica has one CPU" }
         if isFirst { return "until the load calls for threads of its own" }
         if threads == 0 { return "since there is little to do" }
-        if hasWaited { return "since the state machine waits, as for a disk" }
+        if hasWaited { return "since the state machine waits, for a disk or for a CPU" }
         func time(_ nanoseconds: Double) -> String { "\((nanoseconds / 10).rounded() / 100) µs" }
         return "since a command takes \(time(commandNanoseconds)) to execute and \(time(orderNanoseconds)) to order"
     }

@@ -1,49 +1,59 @@
-// Keeps a start from calling `create` while another replica uses its data directory.
+// Keeps a start or a recovery from calling `create` while somebody else uses its data directory.
+import CTrireme
+import CTriremeAPI
 import Glibc
 import Trireme
 
 /// `create` may empty the service's own files, and it runs before the replica locks its directory. So a start first waits until that lock is free.
-/// It then holds a record lock on the same file until it has ended or holds the directory, which keeps a simultaneous start away.
+/// It holds a record lock on the directory until the replica has its own lock, which keeps a simultaneous start away.
 struct StartClaim: ~Copyable {
-    /// A process that has just died keeps the directory until its last writes are over.
-    private static var patience: Duration { .seconds(10) }
-    /// `F_OFD_SETLK`, which Swift does not import. Such a lock is independent of the replica's `flock`.
-    private static var setRecordLock: Int32 { 37 }
+    /// `F_OFD_GETLK` and `F_OFD_SETLK`, which Swift does not import. Such a lock is independent of any `flock`.
+    private static var commands: (ask: Int32, set: Int32) { (36, 37) }
 
-    /// -1 where no replica has run yet.
+    /// -1 where there is no directory. The start then says what is wrong.
     private let descriptor: Int32
+    private let madeDirectory: String?
 
-    init(_ directory: String) throws(TriremeError) {
-        let file = open(directory + "/lock", O_RDWR | O_CLOEXEC)
-        let deadline = ContinuousClock.now + Self.patience
-        while file >= 0, !Self.set(F_WRLCK, on: file) || Self.isInUse(file) {
+    /// - Parameters:
+    ///   - isNew: whether an absent directory is to be made.
+    ///   - patience: a process that has just died keeps the directory until its last writes are over.
+    init(_ directory: String, isNew: Bool, patience: Duration = .seconds(10)) throws(TriremeError) {
+        let isMade = isNew && mkdir(directory, 0o700) == 0
+        let opened = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        if opened >= 0 { trm_close_on_fork(opened) }
+        let deadline = ContinuousClock.now + patience
+        while opened >= 0, !Self.take(opened) || trm_lock_is_held(directory + "/lock") {
             guard ContinuousClock.now < deadline else {
-                close(file)
+                close(opened)
                 throw TriremeError(
                     .locked, "data directory \(directory): a replica runs or starts there already; stop that one first")
             }
-            usleep(10_000)
+            usleep(.random(in: 5_000...15_000))
         }
-        descriptor = file
+        (descriptor, madeDirectory) = (opened, isMade ? directory : nil)
+    }
+
+    /// For a start with these options.
+    init(_ directory: String, flags: UInt32) throws(TriremeError) {
+        try self.init(absolute(directory), isNew: Int(flags) & (TRIREME_FORMAT | TRIREME_JOIN) != 0)
     }
 
     deinit {
-        guard descriptor >= 0 else { return }
-        // A child that `create` has forked would keep the lock.
-        _ = Self.set(F_UNLCK, on: descriptor)
-        close(descriptor)
+        // It is only empty after a start that was refused.
+        if let madeDirectory { rmdir(madeDirectory) }
+        if descriptor >= 0 { close(descriptor) }
     }
 
-    /// Returns false only if another start holds the record lock.
-    private static func set(_ kind: Int32, on file: Int32) -> Bool {
-        var whole = flock()
-        whole.l_type = Int16(kind)
-        return fcntl(file, setRecordLock, &whole) == 0 || errno != EAGAIN
-    }
-
-    private static func isInUse(_ file: Int32) -> Bool {
-        guard flock(file, LOCK_SH | LOCK_NB) == 0 else { return errno == EWOULDBLOCK }
-        flock(file, LOCK_UN)
+    /// A directory takes only shared record locks. So each start takes one, and steps back if it then sees another.
+    private static func take(_ directory: Int32) -> Bool {
+        @discardableResult func call(_ command: Int32, _ kind: Int32) -> Int32 {
+            var whole = flock()
+            whole.l_type = Int16(kind)
+            return fcntl(directory, command, &whole) == 0 ? Int32(whole.l_type) : F_UNLCK
+        }
+        call(commands.set, F_RDLCK)
+        guard call(commands.ask, F_WRLCK) != F_UNLCK else { return true }
+        call(commands.set, F_UNLCK)
         return false
     }
 }

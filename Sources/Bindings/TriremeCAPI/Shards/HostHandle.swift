@@ -74,7 +74,7 @@ final class HostHandle: @unchecked Sendable {
 
     init(_ options: trireme_options) throws(TriremeError) {
         let (configuration, directory) = try ReplicaHandle.checked(options)
-        let claim = try StartClaim(absolute(directory))
+        let claim = try StartClaim(directory, flags: options.flags)
         defer { extendLifetime(claim) }
         let (notices, started) = (Notices(options), Started())
         let machines = try Machines(options, configuration)
