@@ -18,7 +18,8 @@ import Trireme
         var second = try await cluster.restart(0, as: Second())
         try await eventually { second.raw.status.stateMachineVersion == 2 }
         #expect(second.raw.status.oldestNeededVersion == 1)
-        #expect(try await cluster.roll(to: Third())[0].raw.failure?.contains("needs the code of version 1") == true)
+        let early = try await reasonOfEnd { try await cluster.restart(0, as: Third()) }
+        #expect(early.contains("needs the code of version 1"))
         second = try await cluster.restart(0, as: Second())
         try await second.submit(.pay(7, 1))
         try await second.raw.snapshot()

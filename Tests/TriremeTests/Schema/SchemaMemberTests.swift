@@ -136,9 +136,8 @@ import TriremeClient
                 == .invalidArgument)
 
         // The log still has the case, and the replica must not skip it.
-        let early = try await cluster.restart(0, as: Without())
-        try await eventually { early.raw.failure != nil }
-        #expect(early.raw.failure?.contains("valid command with Command.reset") == true)
+        let early = try await reasonOfEnd { try await cluster.restart(0, as: Without()) }
+        #expect(early.contains("valid command with Command.reset"))
         let forgetful = await thrown {
             try await cluster.restart(0, as: Tills.Shaped<Tills.Forgotten, Tills.Receipt>())
         }
@@ -207,8 +206,10 @@ import TriremeClient
         _ = try await wrong.raw.snapshot()
         cluster.configuration.level = nil
         for id in 0..<2 { try await cluster.restart(id, as: Tills.First()) }
-        let refused = try await cluster.restart(2, as: Tills.Shaped<Tills.Swapped, Tills.Receipt>())
-        try await eventually { refused.raw.failure != nil }
+        let refused = try await reasonOfEnd {
+            try await cluster.restart(2, as: Tills.Shaped<Tills.Swapped, Tills.Receipt>())
+        }
+        #expect(refused.contains("has moved"))
         let right = try await cluster.restart(2, as: Tills.First())
         try await eventually { (try? await right.query(7)) != nil }
         #expect(try await right.query(7) == 500)
@@ -299,8 +300,8 @@ import TriremeClient
         try await cluster.awaitEdition(1)
         try await first.submit(.reset)
         forget()
-        let wrong = try await cluster.start(0, service: Grown())
-        try await eventually { wrong.raw.failure?.contains("delete the files schema and service") == true }
+        let wrong = try await reasonOfEnd { try await cluster.start(0, service: Grown()) }
+        #expect(wrong.contains("delete the files schema and service"))
         forget()
         #expect(try await cluster.start(0, service: Tills.First()).query(7) == 100)
     }

@@ -180,3 +180,11 @@ extension TestCluster {
         return replica
     }
 }
+
+/// Why a replica ends that cannot execute its log. On a busy machine it may end before its start has returned.
+func reasonOfEnd<Service>(_ start: () async throws -> ServiceReplica<Service>) async throws -> String {
+    let replica: ServiceReplica<Service>
+    do { replica = try await start() } catch let error as TriremeError { return error.message }
+    try await eventually { replica.raw.failure != nil }
+    return replica.raw.failure ?? ""
+}
