@@ -186,7 +186,7 @@ bool trm_threads_has_ready(const trm_threads *threads) {
 void trm_threads_collect(trm_threads *threads) {
     for (unsigned i = 0; i < threads->receivers; i++) {
         trm_slot *slot = &threads->slots[i];
-        // As io_uring does, it goes on until the buffers run out. That tells the replica that it is late.
+        // Like io_uring, this loop receives until the buffers run out. The replica then knows that it is late.
         while (slot->receives && slot->is_ready && trm_threads_room(threads) > 0) receive(threads, slot);
     }
 }

@@ -96,7 +96,7 @@ private func recover(_ options: trireme_options, _ recovery: trireme_recovery) t
             .invalidConfiguration,
             "the cluster file has shards, and this call takes one without: restore the newest backup")
     }
-    let claim = try StartClaim(absolute(directory), isNew: false, patience: .seconds(2))
+    let claim = try StartClaim(absolute(directory), isNew: false, timeout: .seconds(2))
     defer { extendLifetime(claim) }
     let states = try CallbackStates(
         trireme_machine(from: options.machine, "machine"), user: options.user, partitions: configuration.partitions)

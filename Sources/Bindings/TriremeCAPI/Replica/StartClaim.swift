@@ -16,12 +16,12 @@ struct StartClaim: ~Copyable {
 
     /// - Parameters:
     ///   - isNew: whether an absent directory is to be made.
-    ///   - patience: a process that has just died keeps the directory until its last writes are over.
-    init(_ directory: String, isNew: Bool, patience: Duration = .seconds(10)) throws(TriremeError) {
+    ///   - timeout: a process that has just died keeps the directory until its last writes are over.
+    init(_ directory: String, isNew: Bool, timeout: Duration = .seconds(10)) throws(TriremeError) {
         let isMade = isNew && mkdir(directory, 0o700) == 0
         let opened = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         if opened >= 0 { trm_close_on_fork(opened) }
-        let deadline = ContinuousClock.now + patience
+        let deadline = ContinuousClock.now + timeout
         while opened >= 0, !Self.take(opened) || trm_lock_is_held(directory + "/lock") {
             guard ContinuousClock.now < deadline else {
                 close(opened)
@@ -39,7 +39,7 @@ struct StartClaim: ~Copyable {
     }
 
     deinit {
-        // It is only empty after a start that was refused.
+        // Only a refused start leaves the directory empty, and rmdir keeps any other.
         if let madeDirectory { rmdir(madeDirectory) }
         if descriptor >= 0 { close(descriptor) }
     }

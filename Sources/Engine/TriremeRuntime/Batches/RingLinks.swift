@@ -1,7 +1,7 @@
 // Which links of the ring are broken one way (PROTOCOL §3.10). Pure: time is a value, in nanoseconds.
 import TriremeCore
 
-/// A status echoes the last status that its sender got from each member. If an echo stands still while others hear that member,
+/// A status echoes the last status that its sender got from each member. If an echo stalls while others hear that member,
 /// the link from that member is broken. The echoes stream at any distance, so the round trip does not matter.
 struct RingLinks {
     /// By listener, then by speaker; a member's own place has the number of its status.
