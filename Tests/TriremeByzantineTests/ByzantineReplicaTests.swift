@@ -19,11 +19,12 @@ import TriremeByzantineSimulator
         let firms = try Firms(7)
         let members = try await firms.found(2..<7)
         defer { for member in members { member.stop() } }
-        #expect(try await members[0].submit(.book(5)) == 5)
+        let first = try await members[0].submitWithPosition(.book(5))
+        #expect(first.reply == 5)
         #expect(
             try await members[1].submit(contentsOf: [.book(1), .book(2), .remind]).map { try $0.get() } == [1, 3, 0])
         let (answer, position) = try await members[4].queryWithPosition(3)
-        #expect(answer == 3 && members[4].status.executedSlot <= position.slot + 1)
+        #expect(answer == 3 && position.slot > first.position.slot)
         var feeds: [[FeedEntry<Accounts.Event>]] = []
         for member in members[2...3] {
             feeds.append(try await member.events(after: nil).prefix(4).reduce(into: []) { $0.append($1) })
