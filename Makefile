@@ -178,7 +178,8 @@ lint: test-setup
 	swift format lint --strict --parallel --recursive Package.swift Sources Tools $(filter-out Tests/Compatibility/,$(wildcard Tests/*/)) Examples Benchmarks
 	Tests/lint-rust
 	clang++ -std=c++20 -fsyntax-only -Wall -Wextra -Wconversion -Wshadow -Wpedantic -Werror -I Sources/Bindings/CTriremeAPI/include -I Clients/Cpp \
-	  Examples/Cpp/*.cpp Examples/OrderBook/Cpp/*.cpp $(filter-out %/warnings.cpp,$(wildcard Tests/Cpp/*.cpp)) Benchmarks/c/*.cpp
+	  Examples/Cpp/*.cpp Examples/OrderBook/Cpp/*.cpp $(filter-out %/warnings.cpp,$(wildcard Tests/Cpp/*.cpp)) Benchmarks/c/*.cpp \
+	  -I Examples/RocksDB Examples/RocksDB/*.cpp Benchmarks/rocksdb/*.cpp
 	Tests/core-view.py
 	Tests/layers.py
 	Tests/formats.py

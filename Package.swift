@@ -167,7 +167,7 @@ let bindings = layer(
     module(
         "TriremeCAPI", "CCallbackGate", "COlderGlibc", "CTrireme", "CTriremeAPI", "Trireme", "TriremeClient",
         "TriremeClientProtocol", "TriremeCore", "TriremeExecution",
-        "TriremeRuntime", "TriremeServer", "TriremeShards", admin, logging),
+        "TriremeRuntime", "TriremeServer", "TriremeShards", "TriremeStorage", admin, logging),
     module("TriremeCTesting", "CTriremeAPI", "Trireme", "TriremeCAPI", "TriremeCore", "TriremeTesting"),
     .target(name: "CTriremeAPI"),
     .target(name: "CCallbackGate"),
@@ -255,6 +255,7 @@ let tests = layer(
     "Tests",
     module("FoundationStandIn"),
     module("TestSupport"),
+    module("DiskTables", "TriremeStateMachine", "TriremeStorage"),
     module("ScriptedStorage", "TriremeCore", "TriremeStorage"),
     executable("acknowledged-writes", "TriremeSimulator", path: "EndToEnd/AcknowledgedWrites"),
     executable("typed-service", "TriremeAdmin", "TriremeServer", "TriremeShards", path: "EndToEnd/TypedService"),
@@ -282,7 +283,8 @@ let tests = layer(
         "TriremeRuntimeTests", "CTrireme", "ScriptedStorage", "TriremeCore", "TriremeRuntime", "TriremeStorage",
         "TriremeTransport"),
     suite(
-        "TriremeTests", "CTrireme", "CTriremeAPI", "TestSupport", "Trireme", "TriremeAccess", "TriremeAdmin",
+        "TriremeTests", "CTrireme", "CTriremeAPI", "DiskTables", "TestSupport", "Trireme", "TriremeAccess",
+        "TriremeAdmin",
         "TriremeCAPI",
         "TriremeClient",
         "TriremeClientProtocol", "TriremeCore", "TriremeExecution", "TriremeMetrics", "TriremeReports",
@@ -310,12 +312,12 @@ let tests = layer(
     .testTarget(
         name: "TriremeSimulatorTests",
         dependencies: [
-            "TriremeCore", "TriremeRegisters", "TriremeReports", "TriremeSimulator", "TriremeStorage",
+            "DiskTables", "TriremeCore", "TriremeRegisters", "TriremeReports", "TriremeSimulator", "TriremeStorage",
             "TriremeTransport",
         ],
         resources: [.copy("Corpus.txt")], swiftSettings: unoptimized),
     suite("TriremeSimulatorCLITests", "TriremeSimulatorCLI"),
-    suite("TriremeTestingTests", "Trireme", "TriremeSimulator", "TriremeTesting"),
+    suite("TriremeTestingTests", "DiskTables", "Trireme", "TriremeSimulator", "TriremeTesting"),
     suite(
         "TriremeTuningTests", "TriremeConfiguration", "TriremeCore", "TriremePlacement", "TriremeRuntime",
         "TriremeTransport", "TriremeTuning"))

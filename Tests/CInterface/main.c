@@ -17,7 +17,7 @@ static const struct { const char *name; void (*run)(void); } tests[] = {
     {"agent", test_agent}, {"operations", test_operations}, {"remote-hold", test_remote_hold},
     {"remote-client", test_remote_client}, {"failover", test_failover}, {"shards", test_shards}, {"one-shard", test_one_shard},
     {"ended-shard", test_ended_shard}, {"backup", test_backup}, {"recover", test_recover}, {"resync", test_resync},
-    {"schema", test_schema},
+    {"schema", test_schema}, {"files", test_files},
     // These come last, since the admin page makes the process ignore SIGPIPE.
     {"admin-descriptors", test_admin_descriptors}, {"admin", test_admin}, {"host-admin", test_host_admin},
 };

@@ -101,5 +101,5 @@ void check_load(trireme_client *client, uint64_t count, void (*midway)(void *), 
 void test_values(void), test_wrong_options(void), test_attached_client(void), test_sessions_and_timers(void);
 void test_partitions(void), test_snapshots(void), test_holds(void), test_closing(void), test_members(void), test_agent(void);
 void test_remote_client(void), test_failover(void), test_shards(void), test_one_shard(void), test_ended_shard(void);
-void test_operations(void), test_remote_hold(void), test_admin_descriptors(void);
+void test_operations(void), test_remote_hold(void), test_admin_descriptors(void), test_files(void);
 void test_backup(void), test_recover(void), test_resync(void), test_schema(void), test_admin(void), test_host_admin(void);

@@ -16,12 +16,21 @@ struct unclear_result : sound {
 struct failing_apply : sound {
     bool apply(trireme::bytes, trireme::command &) { return false; }
 };
+struct own_batches : sound {
+    void end_batch() {}
+};
+struct unclear_batches : own_batches {
+    void open_files(const char *, const char *) {}
+    void save_files(const char *) {}
+};
 
 void open(trireme::command &command) {
     trireme::replica a({}, trireme::make<sound>);
     trireme::replica b({}, trireme::make<private_hook>);    // warns
     trireme::replica c({}, trireme::make<unclear_result>);  // warns
     trireme::host d({}, trireme::make<failing_apply>);      // warns
+    trireme::replica e({}, trireme::make<own_batches>);
+    trireme::replica f({}, trireme::make<unclear_batches>);  // warns
     char symbol[8] = {};
     command.emit(trireme::field_of(symbol));
     command.emit(symbol);                      // warns

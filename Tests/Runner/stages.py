@@ -116,7 +116,7 @@ LONG: list[Stage] = [
     real("byzantine", "Tests/EndToEnd/consortium-links.sh"),
     real("changes", "Tests/EndToEnd/changes.sh --seed 1; Tests/EndToEnd/operable.sh changing_shards"),
     real("order-book", "Tests/EndToEnd/languages.sh kit book gevent"),
-    *(real(name, f"Tests/EndToEnd/{name}.sh") for name in "filesystems growing directory lost-shards advice advice-hosts budgets busy-poll".split()),
+    *(real(name, f"Tests/EndToEnd/{name}.sh") for name in "filesystems growing directory lost-shards advice advice-hosts budgets busy-poll rocksdb".split()),
     real("install", "make install-test", "build-static"),
     real("examples", "make embedding-test"),
     real("small-bench", "Tests/EndToEnd/small-bench.sh"),

@@ -49,6 +49,10 @@ import TriremeRuntime
         for _ in 0..<200 { _ = choice.review(ExecutionLoad(elapsed: 100_000_000, reactor: 1_000_000)) }
         #expect(choice.threads == 0)
         #expect(choice.review(ExecutionLoad(elapsed: 2_000_000_000, executing: 1_900_000_000, commands: 1)) == 1)
+        // A call that has not returned shows no time.
+        var stalled = ExecutionLoad(elapsed: 100_000_000)
+        stalled.isStalled = true
+        #expect((0..<200).allSatisfy { _ in choice.review(stalled) == 1 })
     }
 
     @Test(arguments: [(1_000 as UInt64, 2, 2, 2), (30, 2, 2, 1), (1_000, 8, 8, 7), (30, 8, 16, 8), (1_000, 64, 16, 15)])

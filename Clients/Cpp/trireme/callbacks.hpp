@@ -61,13 +61,22 @@ template <class M> struct adapter {
     static M &of(void *state) { return static_cast<box *>(state)->state; }
     static const M &of(const void *state) { return static_cast<const box *>(state)->state; }
 
-    [[gnu::always_inline]] static void each_command(const trireme_batch *batch, trireme_effects *effects, auto execute) noexcept {
-        or_abort("apply", [execute, own = *batch, batch, effects] {
+    // A database throws when its disk fails, which is no reason to end the process.
+    template <class Body> [[gnu::always_inline]] static void or_end(const char *callback, Body &&body) noexcept {
+        if constexpr (has_files<M>) guarded<fail_for_thrown>(callback, body);
+        else or_abort(callback, body);
+    }
+
+    [[gnu::always_inline]] static void each_command(const trireme_batch *batch, trireme_effects *effects, auto execute, M *machine = nullptr) noexcept {
+        or_end("apply", [execute, own = *batch, batch, effects, machine] {
+            static_cast<void>(machine);
+            if constexpr (has_begin_batch<M>) if (machine) machine->begin_batch(own);
             for (uint32_t i = 0; i < own.count; i++) {
                 command context(batch, effects, i, own.wants_replies);
                 execute(view(own.commands[i].data, own.commands[i].length), context);
                 context.finish();
             }
+            if constexpr (has_end_batch<M>) if (machine) machine->end_batch(own);
         });
     }
     // A query changes nothing, so an exception only refuses it.
@@ -82,7 +91,7 @@ template <class M> struct adapter {
         }
     }
     static void apply(void *state, const trireme_batch *batch, trireme_effects *effects) noexcept {
-        each_command(batch, effects, [machine = &of(state)](bytes data, command &context) { machine->apply(data, context); });
+        each_command(batch, effects, [machine = &of(state)](bytes data, command &context) { machine->apply(data, context); }, &of(state));
     }
     static void answer(const void *state, const trireme_batch *batch, trireme_effects *effects) noexcept {
         each_query(batch, effects, [state](bytes data, query &context) { of(state).answer(data, context); });
@@ -92,7 +101,7 @@ template <class M> struct adapter {
         if constexpr (has_route<M>) c.route = [](void *, const trireme_bytes *all, uint32_t count, uint32_t are_queries, uint64_t *keys) {
             // For a machine that never spans partitions, the highest key is one like any other.
             constexpr uint64_t highest = all_partitions - !(has_apply_all<M> || has_answer_all<M>);
-            or_abort("route", [&] {
+            or_end("route", [&] {
                 for (uint32_t i = 0; i < count; i++) keys[i] = std::min<uint64_t>(M::route(view(all[i].data, all[i].length), are_queries != 0), +highest);
             });
         };
@@ -130,11 +139,11 @@ template <class M> struct adapter {
             return guarded("snapshot_piece", [&] { result = of(state).snapshot_piece(budget, writer) ? 0 : TRIREME_MORE; }) ? result : 1;
         };
         if constexpr (has_snapshot_end<M>) c.snapshot_end = [](void *state) {
-            or_abort("snapshot_end", [&] { of(state).snapshot_end(); });
+            or_end("snapshot_end", [&] { of(state).snapshot_end(); });
         };
         if constexpr (has_snapshot_backlog<M>) c.snapshot_backlog = [](const void *state) {
             size_t backlog = 0;
-            or_abort("snapshot_backlog", [&] { backlog = of(state).snapshot_backlog(); });
+            or_end("snapshot_backlog", [&] { backlog = of(state).snapshot_backlog(); });
             return backlog;
         };
         if constexpr (has_restore_piece<M>) {
@@ -148,22 +157,31 @@ template <class M> struct adapter {
         }
     }
 
+    static void add_files(trireme_machine &c) {
+        c.open_files = [](void *state, const char *work, const char *saved) {
+            return succeeds<fail_for_thrown>("open_files", [&]() -> decltype(auto) { return of(state).open_files(work, saved); }) ? 0 : 1;
+        };
+        c.save_files = [](void *state, const char *folder) {
+            return succeeds("save_files", [&]() -> decltype(auto) { return of(state).save_files(folder); }) ? 0 : 1;
+        };
+    }
+
     static void add_moments(trireme_machine &c) {
         if constexpr (has_next_timer<M> || has_fire<M>) {
             c.next_timer = [](const void *state) {
                 std::optional<uint64_t> due;
-                or_abort("next_timer", [&] { due = of(state).next_timer(); });
+                or_end("next_timer", [&] { due = of(state).next_timer(); });
                 return due.value_or(TRIREME_NEVER);
             };
             c.fire = [](void *state, const trireme_moment *at, trireme_effects *effects) {
                 moment context(*at, effects);
-                or_abort("fire", [&] { of(state).fire(context); });
+                or_end("fire", [&] { of(state).fire(context); });
             };
         }
         if constexpr (has_session_ended<M>) {
             c.session_ended = [](void *state, uint64_t session, uint32_t reason, const trireme_moment *at, trireme_effects *effects) {
                 moment context(*at, effects);
-                or_abort("session_ended", [&] { of(state).session_ended(session, reason == TRIREME_SESSION_EXPIRED, context); });
+                or_end("session_ended", [&] { of(state).session_ended(session, reason == TRIREME_SESSION_EXPIRED, context); });
             };
         }
     }
@@ -181,12 +199,13 @@ template <class M> struct adapter {
         c.apply = apply;
         c.digest = [](const void *state) {
             uint64_t digest = 0;
-            or_abort("digest", [&] { digest = of(state).digest(); });
+            or_end("digest", [&] { digest = of(state).digest(); });
             return digest;
         };
         if constexpr (has_answer<M>) c.query = answer;
         add_partitions(c);
         add_snapshots(c);
+        if constexpr (has_files<M>) add_files(c);
         add_moments(c);
         return c;
     }

@@ -96,7 +96,8 @@ private:
 namespace detail {
 template <class T> T &any();
 // Only a class that has a name, however private, makes it ambiguous beside this one's.
-struct hook_names { int snapshot_piece, snapshot_end, snapshot_backlog, restore_piece, next_timer, fire, session_ended, answer, route, newest_version, apply_all, answer_all, invariant; };
+struct hook_names { int snapshot_piece, snapshot_end, snapshot_backlog, restore_piece, next_timer, fire, session_ended, answer, route, newest_version, apply_all, answer_all, invariant,
+                    open_files, save_files, begin_batch, end_batch; };
 template <class M> struct beside_hook_names : M, hook_names { beside_hook_names(); };
 #define TRIREME_NAMED(name) \
     template <class M> concept hides_##name = !has_##name<M> && std::is_class_v<M> && !std::is_final_v<M> && !std::has_virtual_destructor_v<M> && \
@@ -117,9 +118,18 @@ TRIREME_OPTIONAL(session_ended, uint64_t{}, true, any<moment>());
 TRIREME_OPTIONAL(answer, bytes{}, any<query>());
 TRIREME_OPTIONAL(route, bytes{}, true);
 template <class M> concept has_newest_version = requires { M::newest_version; };
+template <class M> concept has_open_files = requires(M state, const char *path) { state.open_files(path, path); };
+template <class M> concept has_save_files = requires(M state, const char *path) { state.save_files(path); };
+template <class M> concept has_files = has_open_files<M> && has_save_files<M>;
+template <class M> concept has_begin_batch = requires(M state, const trireme_batch &batch) { state.begin_batch(batch); };
+template <class M> concept has_end_batch = requires(M state, const trireme_batch &batch) { state.end_batch(batch); };
 template <class M> concept has_apply_all = requires { M::apply_all(std::span<M *const>{}, bytes{}, any<command>()); };
 template <class M> concept has_answer_all = requires { M::answer_all(std::span<const M *const>{}, bytes{}, any<query>()); };
 TRIREME_NAMED(newest_version);
+TRIREME_NAMED(open_files);
+TRIREME_NAMED(save_files);
+TRIREME_NAMED(begin_batch);
+TRIREME_NAMED(end_batch);
 TRIREME_NAMED(apply_all);
 TRIREME_NAMED(answer_all);
 #undef TRIREME_OPTIONAL
@@ -134,9 +144,9 @@ template <class R> requires requires(const R result) { result.has_value(), resul
 template <class R> requires requires(const R result) { result.ok(); } && (!requires(const R result) { result.has_value(); })
 bool is_success(const R &result) { return result.ok(); }
 template <class R> concept verdict = requires(R result) { detail::is_success(result); };
-template <class Call> bool succeeds(const char *callback, Call call) noexcept {
+template <auto report = report_thrown, class Call> bool succeeds(const char *callback, Call call) noexcept {
     bool is_done = true;
-    bool has_returned = guarded(callback, [&] {
+    bool has_returned = guarded<report>(callback, [&] {
         if constexpr (verdict<decltype(call())>) is_done = detail::is_success(call());
         else static_cast<void>(call());
     });
@@ -159,6 +169,9 @@ template <class M> constexpr const char *doubt =
     hides_restore_piece<M> ? "restore_piece" : hides_next_timer<M> ? "next_timer" : hides_fire<M> ? "fire" :
     hides_session_ended<M> ? "session_ended" : hides_answer<M> ? "answer" : hides_route<M> ? "route" :
     hides_newest_version<M> ? "newest_version" : hides_apply_all<M> ? "apply_all" : hides_answer_all<M> ? "answer_all" :
+    // A machine in memory may use one of these names for its own ends.
+    !has_files<M> && (has_open_files<M> || hides_open_files<M>) && (has_save_files<M> || hides_save_files<M>) ? "open_files or save_files" :
+    has_files<M> && hides_begin_batch<M> ? "begin_batch" : has_files<M> && hides_end_batch<M> ? "end_batch" :
     has_unclear_snapshot<M> ? "the result of snapshot" : has_unclear_piece<M> ? "a failure in the result of snapshot_piece" : has_unclear_restore<M> ? "the result of restore" :
     !std::is_void_v<decltype(any<M>().apply(bytes{}, any<command>()))> ? "the result of apply" : "";
 #define TRIREME_DOUBT "make each hook public with its documented signature, or rename that member; let apply return void, and snapshot and restore void or an int that is 0 for success"
@@ -176,13 +189,20 @@ template <class M> constexpr const char *doubt =
 //   bool snapshot_piece(size_t budget, snapshot_writer &), which follows `snapshot` until it returns true, and void snapshot_end()
 //   size_t snapshot_backlog() const
 //   size_t restore_piece(const trireme_piece &), which returns the bytes that it has taken, in the place of `restore`
-// `snapshot` and `restore` fail by throwing, or by returning false, an int other than 0, an error code, or a status that is not ok().
+//   void begin_batch(const trireme_batch &) and void end_batch(const trireme_batch &), around the calls of `apply` for one batch
+//   open_files(const char *work, const char *saved) and save_files(const char *folder), for a state on disk, as trireme.h describes them
+// These two, `snapshot` and `restore` fail by throwing, or by returning false, an int other than 0, an error code, or a status that is not ok().
+// An exception from `apply` aborts the process. In a machine with files it ends only the replica, as `fail` does.
 template <class M>
 concept state_machine = requires(M state, const M constant, bytes data, command &context, snapshot_writer &writer) {
     state.apply(data, context);
     state.snapshot(writer);
     { constant.digest() } -> std::convertible_to<uint64_t>;
 } && (requires(M state, bytes data) { state.restore(data, uint32_t{}); } || detail::has_restore_piece<M>);
+
+// Ends the replica that has called this member, for a local error. The batch's replies and events are dropped. Return soon after it.
+// With is_damage, the next start fetches another member's files. Returns false outside a state machine's call.
+inline bool fail(const std::string &why, bool is_damage = false) { return trireme_fail(is_damage, why.c_str()) == TRIREME_OK; }
 
 // Which state is to be made.
 struct place { uint32_t shard, partition; };

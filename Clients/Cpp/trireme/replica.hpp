@@ -9,9 +9,10 @@ namespace TRIREME_NAMESPACE {
 struct backup_file {
     std::string path{}, key_file{};
     bool allow_stale = false;
+    std::string pool{};  // For a state with files: a folder that several backups share.
 
     trireme_backup_file native() const {
-        return {sizeof(trireme_backup_file), allow_stale ? uint32_t{TRIREME_ALLOW_STALE} : 0, path.c_str(), detail::or_null(key_file)};
+        return {sizeof(trireme_backup_file), allow_stale ? uint32_t{TRIREME_ALLOW_STALE} : 0, path.c_str(), detail::or_null(key_file), detail::or_null(pool)};
     }
 };
 

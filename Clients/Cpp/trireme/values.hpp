@@ -196,26 +196,31 @@ inline void report_thrown(const char *callback, const char *separator, const cha
     if (::poll(&output, 1, 0) == 1) std::fprintf(stderr, "trireme: %s has thrown%s%.2000s\n", callback, separator, what);
 }
 // No exception may cross into the library. Returns whether the body has ended normally.
-template <class Body> bool guarded(const char *callback, Body &&body) noexcept {
+template <auto report = report_thrown, class Body> bool guarded(const char *callback, Body &&body) noexcept {
 #if __cpp_exceptions
     try {
         body();
         return true;
     } catch (const std::exception &thrown) {
-        report_thrown(callback, ": ", thrown.what());
+        report(callback, ": ", thrown.what());
     } catch (...) {
-        report_thrown(callback, " ", "something that is no std::exception");
+        report(callback, " ", "something that is no std::exception");
     }
     return false;
 #else
     auto found = attempt(body);
-    if (found) report_thrown(callback, ": ", found->what());
+    if (found) report(callback, ": ", found->what());
     return !found;
 #endif
 }
 // The state may be half changed, so no reply and no snapshot may leave this process.
 template <class Body> void or_abort(const char *callback, Body &&body) noexcept {
     if (!guarded(callback, body)) [[unlikely]] std::abort();
+}
+inline void fail_for_thrown(const char *callback, const char *separator, const char *what) noexcept {
+    char why[1000];
+    std::snprintf(why, sizeof why, "%s has thrown%s%s", callback, separator, what);
+    trireme_fail(0, why);
 }
 template <class Machine> struct adapter;
 

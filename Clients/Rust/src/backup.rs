@@ -28,7 +28,35 @@ impl BackupFile {
             flags: u32::from(self.allow_stale) * TRIREME_ALLOW_STALE,
             path: strings.add(&self.path)?,
             key_file: strings.add_optional(self.key_file.as_ref())?,
+            pool: std::ptr::null(),
         })
+    }
+}
+
+/// A backup of a state with files, which keeps them in a folder that several backups share. Each adds only the files that are new.
+#[derive(Clone, Debug)]
+pub struct PooledBackup {
+    /// The backup itself.
+    pub file: BackupFile,
+    /// The folder. It is made if it is absent.
+    pub pool: PathBuf,
+}
+
+impl PooledBackup {
+    pub(crate) fn raw(&self, strings: &mut Strings) -> Result<trireme_backup_file, Error> {
+        Ok(trireme_backup_file { pool: strings.add(&self.pool)?, ..self.file.raw(strings)? })
+    }
+    /// As [`verify_backup`].
+    pub fn verify(&self) -> Result<BackupSummary, Error> {
+        let mut strings = Strings::default();
+        let file = self.raw(&mut strings)?;
+        BackupSummary::of(|summary, error| unsafe { trireme_verify_backup(&file, summary, error) })
+    }
+    /// As [`restore`].
+    pub fn restore(&self, options: Options) -> Result<(), Error> {
+        let (hooks, mut strings) = (Hooks::without_machine(options), Strings::default());
+        let (options, file) = (hooks.raw(&mut strings)?, self.raw(&mut strings)?);
+        checked(|error| unsafe { trireme_restore(&options, &file, error) })
     }
 }
 

@@ -1,21 +1,29 @@
 //! The callbacks of a `trireme_machine`, for any [`StateMachine`]. No panic leaves them.
 //!
-//! In each, `state` is what [`boxed`] has returned. The library never runs two of them at once for one state.
+//! In each, `state` is what [`boxed`] has returned. The library never runs two of them at once for one state, except `save_files`.
 use crate::error::{size_of, slice};
+use crate::files::StateFiles;
 use crate::machine::{Command, Failure, Moment, Piece, Progress, Query, SnapshotWriter, StateMachine, Turn};
 use crate::read_panics;
 use crate::sys::*;
+use std::ffi::{CStr, OsStr};
 use std::io::Write;
-use std::os::raw::{c_int, c_void};
+use std::os::raw::{c_char, c_int, c_void};
+use std::os::unix::ffi::OsStrExt;
 use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::path::Path;
+use std::sync::Arc;
 
 struct State<M> {
     machine: M,
     snapshot_version: u32,
+    /// Another thread reads it during `save_files`, so no callback borrows the whole struct.
+    files: Option<Arc<dyn StateFiles>>,
 }
 
 pub(crate) fn boxed<M: StateMachine>(machine: M) -> *mut c_void {
-    Box::into_raw(Box::new(State { machine, snapshot_version: 0 })).cast()
+    let files = M::FILES.map(|of| of(&machine));
+    Box::into_raw(Box::new(State { machine, snapshot_version: 0, files })).cast()
 }
 
 /// All but `create_in_shard`.
@@ -39,6 +47,8 @@ pub(crate) fn of<M: StateMachine>() -> trireme_machine {
         route: M::ROUTE.map(|_| route::<M> as _),
         apply_all: M::APPLY_ALL.map(|_| apply_all::<M> as _),
         query_all: M::ANSWER_ALL.map(|_| query_all::<M> as _),
+        open_files: M::FILES.map(|_| open_files::<M> as _),
+        save_files: M::FILES.map(|_| save_files::<M> as _),
         ..Default::default()
     }
 }
@@ -159,14 +169,29 @@ unsafe extern "C" fn digest<M: StateMachine>(state: *const c_void) -> u64 {
 }
 
 unsafe extern "C" fn snapshot<M: StateMachine>(state: *mut c_void, version: u32, writer: *mut trireme_writer) -> c_int {
-    let state = &mut *state.cast::<State<M>>();
-    state.snapshot_version = version;
-    status("the snapshot", || state.machine.begin_snapshot(&mut SnapshotWriter(writer, &version)))
+    (*state.cast::<State<M>>()).snapshot_version = version;
+    status("the snapshot", || machine_mut::<M>(state).begin_snapshot(&mut SnapshotWriter(writer, &version)))
 }
 
 unsafe extern "C" fn snapshot_piece<M: StateMachine>(state: *mut c_void, budget: usize, writer: *mut trireme_writer) -> c_int {
-    let state = &mut *state.cast::<State<M>>();
-    status("the snapshot", || state.machine.continue_snapshot(budget, &mut SnapshotWriter(writer, &state.snapshot_version)))
+    let version = (*state.cast::<State<M>>()).snapshot_version;
+    status("the snapshot", || machine_mut::<M>(state).continue_snapshot(budget, &mut SnapshotWriter(writer, &version)))
+}
+
+unsafe fn path<'a>(text: *const c_char) -> &'a Path {
+    Path::new(OsStr::from_bytes(CStr::from_ptr(text).to_bytes()))
+}
+
+unsafe fn with_files<M>(state: *mut c_void, callback: &str, body: impl FnOnce(&dyn StateFiles) -> Result<(), Failure>) -> c_int {
+    status(callback, || (*state.cast::<State<M>>()).files.as_deref().map_or(Ok(()), body).map(|()| Progress::Done))
+}
+
+unsafe extern "C" fn open_files<M>(state: *mut c_void, work: *const c_char, saved: *const c_char) -> c_int {
+    with_files::<M>(state, "opening the files", |files| files.open(path(work), (!saved.is_null()).then(|| path(saved))))
+}
+
+unsafe extern "C" fn save_files<M>(state: *mut c_void, folder: *const c_char) -> c_int {
+    with_files::<M>(state, "saving the files", |files| files.save(path(folder)))
 }
 
 unsafe extern "C" fn snapshot_end<M: StateMachine>(state: *mut c_void) {

@@ -12,6 +12,7 @@ mod client;
 mod connection;
 mod error;
 mod feed;
+mod files;
 mod handoff;
 #[cfg(test)]
 mod header;
@@ -32,11 +33,12 @@ pub mod testing;
 mod testing_sys;
 
 pub use agent::{Agent, AgentOptions, Turn};
-pub use backup::{recover, restore, verify_backup, BackupFile, BackupSummary};
+pub use backup::{recover, restore, verify_backup, BackupFile, BackupSummary, PooledBackup};
 pub use client::{Client, Reply};
 pub use connection::{Completion, ConnectOptions, Connection, Interrupter, Start};
 pub use error::{Code, Error};
 pub use feed::{Entries, Entry, Feed};
+pub use files::{fail, StateFiles};
 pub use handoff::Pending;
 pub use hold::{FeedHold, FeedKind, RemoteHold};
 pub use machine::{Command, Failure, Moment, Piece, Place, Progress, Query, SnapshotWriter, StateMachine, ALL_PARTITIONS};

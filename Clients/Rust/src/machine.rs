@@ -1,9 +1,11 @@
 //! What a service implements, and what its methods get. Each of these values lives for one callback, which keeps its pointers valid.
 use crate::error::{checked, prepared, slice, Error};
+use crate::files::StateFiles;
 use crate::sys::{self, trireme_batch, trireme_effects, trireme_error, trireme_moment, trireme_writer};
 use std::io;
 use std::mem::MaybeUninit;
 use std::os::raw::c_int;
+use std::sync::Arc;
 
 /// Why a snapshot cannot be written or restored.
 pub type Failure = Box<dyn std::error::Error>;
@@ -12,7 +14,7 @@ pub type Failure = Box<dyn std::error::Error>;
 pub const ALL_PARTITIONS: u64 = sys::TRIREME_ALL_PARTITIONS;
 
 /// A replicated state. It and its replies and events may depend only on the state and the arguments: no clock, no randomness,
-/// no I/O, and not the order of a `HashMap`.
+/// no other input, and not the order of a `HashMap`.
 ///
 /// A panic never unwinds into the library. In [`answer`](Self::answer) it refuses that read, and in a snapshot or a restore it counts
 /// as an error. Anywhere else it aborts the process, since the state may be half changed.
@@ -26,6 +28,8 @@ pub trait StateMachine: Send + 'static {
     const APPLY_ALL: Option<fn(&mut [&mut Self], &[u8], &mut Command)> = None;
     /// Answers such a query.
     const ANSWER_ALL: Option<fn(&[&Self], &[u8], &mut Query)> = None;
+    /// For a state on disk: gives the part of it that opens and saves its files. Snapshots then include them.
+    const FILES: Option<fn(&Self) -> Arc<dyn StateFiles>> = None;
     /// Returns false for a wrong state. Only tests call it, after each step.
     const INVARIANT: Option<fn(&Self) -> bool> = None;
 

@@ -1,6 +1,6 @@
 //! Replicas and hosts. The library lets any thread call them, and their pointers are valid until they are dropped.
 use crate::agent::{Agent, AgentOptions, Turn};
-use crate::backup::{BackupFile, BackupSummary};
+use crate::backup::{BackupFile, BackupSummary, PooledBackup};
 use crate::connection::{ConnectOptions, Connection};
 use crate::error::{checked, is_in_callback, milliseconds, size_of, text, Error, Strings};
 use crate::machine::{Place, StateMachine};
@@ -108,6 +108,12 @@ impl ReplicaView<'_> {
     pub fn backup(&self, file: &BackupFile, timeout: Option<Duration>) -> Result<BackupSummary, Error> {
         let mut strings = Strings::default();
         let file = file.raw(&mut strings)?;
+        BackupSummary::of(|summary, error| unsafe { trireme_backup(self.0, &file, milliseconds(timeout), summary, error) })
+    }
+    /// The same for a state with files, of which it stores only those that the pool lacks.
+    pub fn backup_to_pool(&self, backup: &PooledBackup, timeout: Option<Duration>) -> Result<BackupSummary, Error> {
+        let mut strings = Strings::default();
+        let file = backup.raw(&mut strings)?;
         BackupSummary::of(|summary, error| unsafe { trireme_backup(self.0, &file, milliseconds(timeout), summary, error) })
     }
     /// Writes a snapshot, so that the next start has less to execute. Returns its slot, once it is durable.

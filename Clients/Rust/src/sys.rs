@@ -127,6 +127,8 @@ structs! {
         snapshot_backlog: Option<unsafe extern "C" fn(*const c_void) -> usize>,
         restore_piece: Option<unsafe extern "C" fn(*mut c_void, *const trireme_piece, *mut usize) -> c_int>,
         create_in_shard: Option<unsafe extern "C" fn(*mut c_void, u32, u32) -> *mut c_void>,
+        open_files: Option<unsafe extern "C" fn(*mut c_void, *const c_char, *const c_char) -> c_int>,
+        save_files: Option<unsafe extern "C" fn(*mut c_void, *const c_char) -> c_int>,
     }
     trireme_options {
         size: u32, id: u32, cluster_file: *const c_char, cluster_json: *const c_char, directory: *const c_char,
@@ -177,7 +179,7 @@ structs! {
     }
     trireme_client_status { size: u32, reserved: u32, outstanding: u64, session: trireme_session }
     trireme_shard { size: u32, id: u32, outstanding: u64, session: trireme_session }
-    trireme_backup_file { size: u32, flags: u32, path: *const c_char, key_file: *const c_char }
+    trireme_backup_file { size: u32, flags: u32, path: *const c_char, key_file: *const c_char, pool: *const c_char }
     trireme_backup_summary {
         size: u32, reserved: u32, cluster: trireme_cluster, new_cluster: trireme_cluster, slot: u64, time_us: u64,
     }
@@ -209,6 +211,7 @@ functions! {
     ) -> c_int;
     trireme_refuse_read(effects: *mut trireme_effects, index: u32, error: *mut trireme_error) -> c_int;
     trireme_answers_expire(effects: *mut trireme_effects, time_us: u64, error: *mut trireme_error) -> c_int;
+    trireme_fail(is_damage: c_int, why: *const c_char) -> c_int;
     trireme_write(writer: *mut trireme_writer, data: *const c_void, length: usize, error: *mut trireme_error) -> c_int;
     trireme_open(options: *const trireme_options, replica: *mut *mut trireme_replica, error: *mut trireme_error) -> c_int;
     trireme_stop(replica: *mut trireme_replica, timeout_ms: u32, error: *mut trireme_error) -> c_int;

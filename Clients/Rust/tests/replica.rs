@@ -454,3 +454,59 @@ fn a_replica_that_is_dropped_in_apply_keeps_its_state_until_apply_returns() {
     // The channel closes when the state is dropped.
     assert_eq!(seen.iter().collect::<Vec<_>>(), [Code::InvalidArgument]);
 }
+
+/// A total that is in a file of each snapshot, and not in its payload.
+#[derive(Default)]
+struct Totals {
+    now: AtomicU16,
+    frozen: AtomicU16,
+}
+
+impl StateFiles for Totals {
+    fn open(&self, _: &std::path::Path, saved: Option<&std::path::Path>) -> Result<(), Failure> {
+        let total = saved.map(|folder| std::fs::read_to_string(folder.join("total"))).transpose()?;
+        self.now.store(total.map_or(Ok(0), |text| text.parse())?, Ordering::Relaxed);
+        Ok(())
+    }
+    fn save(&self, folder: &std::path::Path) -> Result<(), Failure> {
+        Ok(std::fs::write(folder.join("total"), self.frozen.load(Ordering::Relaxed).to_string())?)
+    }
+}
+
+#[derive(Default)]
+struct OnDisk(Arc<Totals>);
+
+impl StateMachine for OnDisk {
+    const FILES: Option<fn(&Self) -> Arc<dyn StateFiles>> = Some(|machine| machine.0.clone());
+
+    fn apply(&mut self, data: &[u8], command: &mut Command) {
+        assert!(data != b"fail" || fail("the disk is gone", false));
+        command.reply(&[self.0.now.fetch_add(1, Ordering::Relaxed) as u8 + 1]);
+    }
+    fn digest(&self) -> u64 {
+        self.0.now.load(Ordering::Relaxed).into()
+    }
+    fn snapshot(&self, _: &mut SnapshotWriter) -> Result<(), Failure> {
+        self.0.frozen.store(self.0.now.load(Ordering::Relaxed), Ordering::Relaxed);
+        Ok(())
+    }
+    fn restore(&mut self, _: &[u8], _: u32) -> Result<(), Failure> {
+        Ok(())
+    }
+}
+
+#[test]
+fn a_state_on_disk_comes_back_and_a_failure_is_no_reply() {
+    let options = alone("disk", "");
+    for (format, total) in [(true, 1), (false, 2)] {
+        let replica = Replica::open(Options { format, ..options.clone() }, |_| OnDisk::default()).unwrap();
+        while !replica.view().status().map(|status| status.is_ready && status.cluster_version >= 20).unwrap() {
+            thread::sleep(Duration::from_millis(2));
+        }
+        let client = Client::new(replica.view().attach().unwrap()).unwrap();
+        assert_eq!(run(client.submit("add")).unwrap().value, [total]);
+        let backup = PooledBackup { file: BackupFile::new(place(&format!("pooled-{total}"))), pool: place("pool") };
+        assert_eq!(replica.view().backup_to_pool(&backup, None).unwrap().slot, backup.verify().unwrap().slot);
+        assert!(format || run(client.submit("fail")).is_err());
+    }
+}

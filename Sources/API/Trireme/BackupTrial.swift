@@ -49,6 +49,12 @@ final class BackupTrial: Sendable {
             let place = try BackupPlace.file(path).encrypted(withKeyFile: keyFile)
             let found = try Backup.check(place) { _, _ in true }
             let state = try makeState(found)
+            guard state.files.isEmpty, found.fileBytes == nil else {
+                throw TriremeError(
+                    .invalidArgument,
+                    "a state with files needs a data directory, so it cannot be loaded here: verify \(path) without a state machine, or restore it on a spare host"
+                )
+            }
             guard state.count == found.partitions else {
                 throw TriremeError(
                     .invalidArgument,
@@ -60,12 +66,14 @@ final class BackupTrial: Sendable {
             if let refusal = knows.refusal(of: found.versions) {
                 throw StorageError(.version, "in \(path), \(refusal)")
             }
-            let host = StateMachineHost(
-                state, sink: ReplicaHost.Nobody(),
-                execution: ExecutionSettings(ExecutionChoice(.fused, partitions: state.count, processors: 1)))
+            let execution = ExecutionSettings(ExecutionChoice(.fused, partitions: state.count, processors: 1))
+            let host = StateMachineHost(state, sink: ReplicaHost.Nobody(), execution: execution)
             defer { host.end() }
-            try Backup.load(place, found, into: host)
-            if migrates, let objection = host.tryMigrations() { throw TriremeError(.stateMachine, objection) }
+            try execution.failure.during {
+                try Backup.load(place, found, into: host)
+                if migrates, let objection = host.tryMigrations() { throw TriremeError(.stateMachine, objection) }
+            }
+            if let failure = host.failure { throw TriremeError(.stateMachine, failure) }
             return .success(BackupSummary(found))
         } catch let error as StorageError {
             return .failure(TriremeError(RuntimeError(error)))

@@ -171,8 +171,13 @@ extension ReactorOptions {
     }
 
     /// How the state machine's commands are executed here. The engine needs more buffers where other threads may do it.
-    mutating func chooseExecution(_ wanted: Configuration.Execution, partitions: Int) -> ExecutionChoice {
-        let choice = ExecutionChoice(wanted, partitions: partitions, processors: placement.share)
+    mutating func chooseExecution(_ wanted: Configuration.Execution, partitions: Int, hasFiles: Bool = false)
+        -> ExecutionChoice
+    {
+        let isForFiles = hasFiles && wanted == .automatic
+        var choice = ExecutionChoice(
+            isForFiles ? .partitions : wanted, partitions: partitions, processors: placement.share)
+        choice.isForFiles = isForFiles
         engine.executesApart = choice.mayHaveThreads
         return choice
     }

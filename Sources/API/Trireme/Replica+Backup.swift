@@ -57,9 +57,18 @@ extension Replica {
     public func backup(
         to path: String, allowStale: Bool = false, keyFile: String?
     ) async throws(TriremeError) -> WrittenBackup {
+        try await backup(to: path, allowStale: allowStale, keyFile: keyFile, pool: nil)
+    }
+    /// Writes a backup of a state with ``StateFiles``, and stores only the files that earlier backups of this member have not stored.
+    ///
+    /// - Parameter pool: a folder that those backups share. It is made if it is absent. With `nil` the backup holds all files itself.
+    @discardableResult
+    public func backup(
+        to path: String, allowStale: Bool = false, keyFile: String? = nil, pool: String?
+    ) async throws(TriremeError) -> WrittenBackup {
         let path = absolute(path)
         do {
-            let place = try BackupPlace.file(path).encrypted(withKeyFile: keyFile)
+            let place = try BackupPlace.file(path).encrypted(withKeyFile: keyFile).pooled(in: pool.map(absolute))
             let summary = BackupSummary(try await writeBackup(to: place, allowStale: allowStale))
             let dispute = board.report.dispute
             if let dispute {
@@ -148,7 +157,15 @@ extension Replica {
     /// - Parameter keyFile: the path of a key file that has the backup's secret; `nil` for a plain backup.
     /// - Throws: `invalidConfiguration` where the key file does not fit, or the backup is not encrypted; `damagedLog` where it was changed.
     public static func verifyBackup(at path: String, keyFile: String?) async throws(TriremeError) -> BackupSummary {
-        let place = try BackupPlace.file(path).encrypted(withKeyFile: keyFile)
+        try await verifyBackup(at: path, keyFile: keyFile, pool: nil)
+    }
+    /// Reads a whole backup, and each file that it has in a pool.
+    ///
+    /// - Parameter pool: the folder that the backup was written with.
+    public static func verifyBackup(at path: String, keyFile: String? = nil, pool: String?) async throws(TriremeError)
+        -> BackupSummary
+    {
+        let place = try BackupPlace.file(path).encrypted(withKeyFile: keyFile).pooled(in: pool)
         let result = await awayFromTasks {
             Result { () throws(StorageError) in try Backup.check(place) { _, _ in true } }
         }
@@ -179,7 +196,16 @@ extension Replica {
     public static func restore(
         _ configuration: Configuration, id: Int, dataDirectory: String, from path: String, keyFile: String?
     ) async throws(TriremeError) {
-        let place = try BackupPlace.file(path).encrypted(withKeyFile: keyFile)
+        try await restore(configuration, id: id, dataDirectory: dataDirectory, from: path, keyFile: keyFile, pool: nil)
+    }
+    /// Restores a backup that has its files in a pool.
+    ///
+    /// - Parameter pool: the folder that the backup was written with.
+    public static func restore(
+        _ configuration: Configuration, id: Int, dataDirectory: String, from path: String, keyFile: String? = nil,
+        pool: String?
+    ) async throws(TriremeError) {
+        let place = try BackupPlace.file(path).encrypted(withKeyFile: keyFile).pooled(in: pool)
         let result = await awayFromTasks {
             Result { () throws(TriremeError) in
                 try ReplicaHost.restore(configuration, replica: id, dataDirectory: dataDirectory, from: place)

@@ -180,6 +180,9 @@ extension ReplicaHost {
                 "this replica has not caught up with the last change of the members, so nothing was changed: ask another one"
             )
         }
+        if hasFiles, case .add(_, .witness, _) = request {
+            throw TriremeError(.invalidArgument, StateFileThreads.refusalOfWitness)
+        }
         let plan: MemberChangePlan
         do {
             plan = try RolePlanner(report, quorums: quorums, configuration, force: force).plan(request)

@@ -147,12 +147,19 @@ extension ReplicaHost {
             var execution = ExecutionSettings(ExecutionChoice(.fused, partitions: machine.count, processors: 1))
             execution.feeds = FeedSettings(configuration.feeds, cluster: configuration.clusterID)
             execution.schemas = try SchemaSettings(for: machine, configuration, directory: dataDirectory)
-            let host = StateMachineHost(machine, sink: Nobody(), execution: execution)
-            defer { host.end() }
-            try last.execute(in: host)
-            // The vote of an only member is the decision.
-            if quorums.members > 1 || last.shape != nil { host.endEra(after: last.slot - last.votedSlots) }
-            return try last.write(host, to: path)
+            let scratch = machine.files.isEmpty ? nil : try last.makeScratchState(beside: path)
+            defer { extendLifetime(scratch) }
+            execution.files = scratch.map {
+                SnapshotFiles($0.store, changing: CallersThread(), reading: CallersThread())
+            }
+            return try execution.failure.during {
+                let host = StateMachineHost(machine, sink: Nobody(), execution: execution)
+                defer { host.end() }
+                try last.execute(in: host)
+                // The vote of an only member is the decision.
+                if quorums.members > 1 || last.shape != nil { host.endEra(after: last.slot - last.votedSlots) }
+                return try last.write(host, to: path)
+            }
         } catch let error as StorageError {
             throw TriremeError(RuntimeError(error))
         } catch let error as TriremeError {

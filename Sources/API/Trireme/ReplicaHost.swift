@@ -38,15 +38,17 @@ package final class ReplicaHost: Sendable {
     var quorums: Quorums { board.report.quorums ?? reactor.options.engine.core.quorums }
     /// What the replica was started with.
     package let configuration: Configuration
+    /// Whether its state machine has ``StateFiles``.
+    let hasFiles: Bool
     package var isWitness: Bool { reactor.options.engine.core.isWitness }
     var countersPath: String? { reactor.options.countersPath }
 
     private init(
         reactor: Reactor, clients: ClientGateway, log: ReplicaLog, relay: Relay, calls: CallNotes, chores: [Chore],
         limits: Client.Limits, feeds: FeedHub, schemas: SchemaBoard?, keys: ReplicaKeys?, configuration: Configuration,
-        hold: UpgradeHold, keeping: (any HostKeeping)?
+        hold: UpgradeHold, keeping: (any HostKeeping)?, hasFiles: Bool
     ) {
-        (self.hold, self.keeping) = (hold, keeping)
+        (self.hold, self.keeping, self.hasFiles) = (hold, keeping, hasFiles)
         self.configuration = configuration
         self.keys = keys
         self.feeds = feeds
@@ -82,7 +84,9 @@ package final class ReplicaHost: Sendable {
     ) throws(TriremeError) -> ReplicaHost {
         let isWitness = configuration.member(replica)?.role == .witness
         if !isWitness { try check(machine, configuration) }
+        if !machine.files.isEmpty { try StateFileThreads.check(machine, configuration) }
         let machine = isWitness ? StateMachines(NoStateMachine()) : machine
+        let hasFiles = !machine.files.isEmpty
         configuration.awaitOwnName(of: replica) {
             logger.warning("\($0)")
         } goesOn: {
@@ -115,7 +119,8 @@ package final class ReplicaHost: Sendable {
         let place = "placement: \(chosen.placement.sentence), members through \(chosen.network.interface)"
         for warning in chosen.machineWarnings { log.tell(.warning(warning)) }
         chosen.engine.clients = ClientGateway.ports
-        let choice = chosen.chooseExecution(isWitness ? .fused : configuration.execution, partitions: machine.count)
+        let choice = chosen.chooseExecution(
+            isWitness ? .fused : configuration.execution, partitions: machine.count, hasFiles: hasFiles)
         let calls = CallNotes()
         chosen.tell = log.tell
         schemas.keep(in: dataDirectory, of: configuration.clusterID, tell: log.tell)
@@ -143,11 +148,17 @@ package final class ReplicaHost: Sendable {
             }
         }
         var files: (directory: String, thread: Relay)?
-        if options.isDurable, !isWitness {
-            do { files = (dataDirectory, try Relay(name: options.threadPrefix + "-feeds")) } catch {
-                relay.close()
-                throw error
+        let (latch, stateThreads): (FailureLatch, StateFileThreads?)
+        latch = FailureLatch()
+        do throws(TriremeError) {
+            if options.isDurable, !isWitness {
+                files = (dataDirectory, try Relay(name: options.threadPrefix + "-feeds"))
             }
+            stateThreads = hasFiles ? try StateFileThreads(prefix: options.threadPrefix, failure: latch) : nil
+        } catch {
+            files?.thread.close()
+            relay.close()
+            throw error
         }
         let (feeds, archiving) = (FeedHub(configuration, files: files, tell: log.tell), files?.thread)
         do {
@@ -162,6 +173,7 @@ package final class ReplicaHost: Sendable {
                     calls.close()
                     if let failure = $0 { life.ended(failure) }
                     archiving?.close()
+                    stateThreads?.close()
                     relay.post { log.close() }
                     relay.close()
                 },
@@ -172,7 +184,10 @@ package final class ReplicaHost: Sendable {
                     execution.idle = ExecutionIdle(options.placement.idle)
                     execution.wake = { waker.wake() }
                     (execution.calls, execution.worksBeside) = (calls, true)
-                    execution.schemas = schemas
+                    (execution.schemas, execution.failure) = (schemas, latch)
+                    execution.files = stateThreads?.files(
+                        in: dataDirectory, blockBytes: options.logOptions.snapshotBlockBytes)
+                    latch.bindToThread()
                     execution.feeds = feeds.settings(relay: relay, tell: log.tell)
                     let budget = ReplyBudget(bytes: configuration.replyBudgetMebibytes << 20)
                     execution.replies = ReplyRules(
@@ -211,9 +226,10 @@ package final class ReplicaHost: Sendable {
             return ReplicaHost(
                 reactor: reactor, clients: made.clients!, log: log, relay: relay, calls: calls, chores: chores,
                 limits: Client.Limits(configuration), feeds: feeds, schemas: schemas.board, keys: keys,
-                configuration: configuration, hold: hold, keeping: keeping)
+                configuration: configuration, hold: hold, keeping: keeping, hasFiles: hasFiles)
         } catch {
             archiving?.close()
+            stateThreads?.close()
             relay.close()
             log.close()
             throw TriremeError(error)

@@ -2,6 +2,9 @@
 
 /// A state machine of any type. Owned by the thread that executes.
 package class AnyStateMachine {
+    /// The test kit's folders for this state. They outlive it.
+    package final var testFolders: AnyObject?
+
     fileprivate init() {}
 
     /// Holds `machine`. The type is known inside, so its own `apply` is compiled for it.
@@ -30,6 +33,7 @@ package class AnyStateMachine {
     package var newestVersion: Int { fatalError("abstract") }
     package var oldestCodeVersion: Int { fatalError("abstract") }
     package func migrateState(toVersion version: Int) { fatalError("abstract") }
+    package var stateFiles: (any StateFiles)? { fatalError("abstract") }
     package var schemaLink: AnyObject? { fatalError("abstract") }
     package func frozenCopy() -> (any FrozenState)? { fatalError("abstract") }
 }
@@ -72,6 +76,7 @@ final class StateMachineBox<Machine: StateMachine & ~Copyable>: AnyStateMachine 
     override var newestVersion: Int { machine.newestVersion }
     override var oldestCodeVersion: Int { machine.oldestCodeVersion }
     override func migrateState(toVersion version: Int) { machine.migrateState(toVersion: version) }
+    override var stateFiles: (any StateFiles)? { machine.stateFiles }
     override var schemaLink: AnyObject? { machine.schemaLink }
     override func frozenCopy() -> (any FrozenState)? { machine.frozenCopy() as? any FrozenState }
 }

@@ -4,7 +4,7 @@
 ///
 /// Every replica applies the same commands in the same order, so that every replica has the same state. For that to hold an
 /// implementation looks at nothing but its own state and the batch: no clock (``CommandBatch/timestamp`` is the agreed
-/// time), no randomness, no I/O, no iteration over a `Dictionary` or `Set` (their order differs between processes).
+/// time), no randomness, no other input, no iteration over a `Dictionary` or `Set` (their order differs between processes).
 ///
 /// A replica calls its state machine from one thread. Dispatch is once per batch: ``apply(_:replies:)`` goes through
 /// the commands with ``CommandBatch/forEach(replies:_:)``. Within it, allocation, locks and reference counting are what costs; a type that
@@ -155,6 +155,9 @@ public protocol StateMachine: ~Copyable {
     /// Everything was read: the place to check the whole.
     mutating func endRestore() throws
 
+    /// For a state that lives on disk: snapshots then include its files, and ``snapshot(to:)`` writes only small values. Always return the same.
+    var stateFiles: (any StateFiles)? { get }
+
     /// Connects a typed service to the cluster's schema. Leave it to the default, or pass on that of a `ServiceMachine` which you wrap.
     var schemaLink: AnyObject? { get }
 
@@ -213,6 +216,8 @@ extension StateMachine where Self: ~Copyable {
     }
     /// By default, nothing is left to do after the last piece.
     public mutating func endRestore() throws {}
+    /// By default, the state is in memory.
+    public var stateFiles: (any StateFiles)? { nil }
     /// By default, the state machine has no types that a cluster could compare.
     public var schemaLink: AnyObject? { nil }
     /// By default, only the thread that executes reads the state.

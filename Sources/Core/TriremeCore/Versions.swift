@@ -66,6 +66,8 @@ public struct Versions: BitwiseCopyable, Hashable, Sendable, CustomStringConvert
     public static var packedStatusLevel: UInt8 { 20 }
     /// Members on loopback send receipts too, where their MTU is too small for a batch.
     public static var loopbackReceiptLevel: UInt8 { 20 }
+    /// From this level on a snapshot may begin with a list of files (PROTOCOL §8, state files).
+    public static var fileLevel: UInt8 { 20 }
     /// A status has three bits for the level that its sender knows. Once this level is in force, six more bits tell higher ones.
     public static let shortLevelMaximum: UInt8 = 8
 

@@ -12,6 +12,8 @@ package struct ExecutionLoad {
     package var commands: UInt64 = 0
     /// Counted by each thread that executed a part of them.
     package var batches: UInt64 = 0
+    /// A thread has been in one call since the last look. Its time counts only when the call returns.
+    package var isStalled: Bool = false
 
     package init(
         elapsed: UInt64 = 0, reactor: UInt64 = 0, executing: UInt64 = 0, commands: UInt64 = 0, batches: UInt64 = 0
@@ -37,6 +39,8 @@ package struct ExecutionChoice {
     let partitions: Int
     /// Processors that this replica may use: its share of the machine's.
     let processors: Int
+    /// The state machine's files have decided it, and not the configuration.
+    package var isForFiles: Bool = false
 
     /// Threads beside the reactor that execute now; 0: the reactor does.
     package private(set) var threads = 0
@@ -97,7 +101,7 @@ package struct ExecutionChoice {
         } else {
             // One thread could do it all with ease.
             let isIdle =
-                Double(load.reactor + load.executing) < 0.3 * elapsed
+                !load.isStalled && Double(load.reactor + load.executing) < 0.3 * elapsed
                 && (!hasWaited || Double(load.executing) < 0.03 * elapsed)
             looks = isIdle ? looks + 1 : 0
             if looks >= Self.looksBeforeNone { change(to: 0) }
@@ -134,6 +138,7 @@ package struct ExecutionChoice {
     }
     private func reason(isFirst: Bool) -> String {
         if hasGivenUp { return "since the system gave no thread" }
+        if isForFiles { return "since the state machine has files" }
         guard wanted == .automatic else { return "as the configuration says" }
         guard mayChange else { return "since this replica has one CPU" }
         if isFirst { return "until the load calls for threads of its own" }

@@ -23,7 +23,8 @@ final class ExecutionCrew: @unchecked Sendable {
     let rules: ReplyRules
     let calls: CallNotes
     let textKeys: TextKeyRule
-    private let wake: @Sendable () -> Void
+    let failure: FailureLatch
+    let wake: @Sendable () -> Void
     private let idle: ExecutionIdle
     private var workers: [PartitionWorker] = []
     private var handles: [trm_thread] = []
@@ -68,7 +69,7 @@ final class ExecutionCrew: @unchecked Sendable {
         idle = settings.idle
         rules = settings.replies
         calls = settings.calls
-        textKeys = settings.textKeys
+        (textKeys, failure) = (settings.textKeys, settings.failure)
         jobs = .allocate(capacity: Self.places)
         jobs.initialize(repeating: ExecutionJob(call: MachineCall(.apply)), count: Self.places)
         let writers = Self.places * (state.count + 2)
@@ -255,6 +256,7 @@ final class ExecutionCrew: @unchecked Sendable {
 
     private func run(_ worker: PartitionWorker) {
         _ = trm_set_timer_slack(1)
+        failure.bindToThread()
         let sleeps = own(worker.number)
         var idleSince: UInt64 = 0
         while trm_load_acquire_u64(ending) == 0 {

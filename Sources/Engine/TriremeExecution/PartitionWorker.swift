@@ -73,6 +73,7 @@ final class PartitionWorker {
 
     /// Whether ``step()`` would do anything.
     var canStep: Bool {
+        guard !crew.failure.isSet else { return false }
         guard isAtCrossing else { return crew.job(next) != nil }
         return number == 0 ? crew.haveArrived(at: crossings + 1) : crew.isCrossed(crossings + 1)
     }
@@ -85,7 +86,9 @@ final class PartitionWorker {
         let isDone = crew.textKeys.during { execute(job) }
         record.leave()
         if !job.pointee.isDigest { account.busyNanoseconds &+= trm_monotonic_nanoseconds() &- since }
-        guard isDone else { return false }
+        // The job never finishes, so nobody gets its replies or events ◆.
+        if crew.failure.isSet { crew.wake() }
+        guard isDone, !crew.failure.isSet else { return false }
         isUnderWay = false
         tell()
         crew.finish(next)

@@ -1,12 +1,17 @@
-// Joins sessions, feeds and the partitions' states into one snapshot, and splits one to restore them. The reactor's thread.
+// Joins the list of files, sessions, feeds and the partitions' states into one snapshot, and splits one to restore them. The reactor's thread.
 import TriremeRuntime
 import TriremeStateMachine
+import TriremeStorage
+import TriremeWire
 
 final class SnapshotAssembler {
     /// Gives a step to the workers, who do it at this place in the order. Returns false where there are none.
     typealias HandOver = (ExecutionJob.Work) -> Bool
 
     let partitions: [PartitionSnapshot]
+    /// `nil` where the state is in memory.
+    let files: MachineFiles?
+    private let textKeys: TextKeyRule
     private let envelopes: Envelopes
     private let feeds: Feeds
     private let schemas: SchemaWarden
@@ -14,6 +19,8 @@ final class SnapshotAssembler {
     private let record: CallRecord
     /// The oldest of the service that a start from the last snapshot would need.
     private var version: Int = 1
+    /// The cluster version at the slot of the snapshot that is being taken.
+    private var level: UInt8 = 1
     /// Whose pieces are being taken.
     @exclusivity(unchecked) private var turn: Int = 0
     /// Steps that the workers were given and have not done.
@@ -24,25 +31,32 @@ final class SnapshotAssembler {
     @exclusivity(unchecked) private var section: EnvelopeSection = EnvelopeSection()
     @exclusivity(unchecked) private var feedWriter: FeedSectionWriter = FeedSectionWriter()
     @exclusivity(unchecked) private var feedReader: FeedSectionReader = FeedSectionReader()
+    /// `nil` once the restore is past the list of files.
+    @exclusivity(unchecked) private var manifestReader: ManifestReader?
+    /// The partitions have been given their last piece, and the host has not heard of it.
+    @exclusivity(unchecked) private var hasLastPiece: Bool = false
 
     init(
         _ state: StateMachines, _ envelopes: Envelopes, _ feeds: Feeds, _ schemas: SchemaWarden,
-        _ digests: StateDigests, _ record: CallRecord, usesThreads: Bool
+        _ digests: StateDigests, _ record: CallRecord, _ settings: ExecutionSettings
     ) {
+        (files, textKeys) = (
+            settings.files.map { MachineFiles(state.files, in: $0, settings.calls) }, settings.textKeys
+        )
         (self.envelopes, self.feeds, self.schemas, self.digests, self.record) = (
             envelopes, feeds, schemas, digests, record
         )
         partitions = state.machines.enumerated().map { place, machine in
             PartitionSnapshot(
                 machine, label: state.count == 1 ? nil : SnapshotLabel(partition: place, partitions: state.count),
-                usesThreads: usesThreads)
+                usesThreads: settings.worksBeside)
         }
     }
 
     // MARK: Writing
 
     func begin(afterDigest number: UInt64, hasEnvelopes: Bool, hasHolds: Bool, _ handOver: HandOver) {
-        (turn, lastDigest, version) = (0, number, schemas.neededVersion())
+        (turn, lastDigest, version, level) = (0, number, schemas.neededVersion(), envelopes.level)
         section.begin(hasEnvelopes ? envelopes : nil, schema: schemas.snapshotBytes)
         feedWriter.begin(isThere: hasHolds)
         step(.beginSnapshot, handOver)
@@ -63,6 +77,7 @@ final class SnapshotAssembler {
         case .beginSnapshot:
             batchesFinished()
             for partition in partitions { partition.begin(version: schemas.version) }
+            saveFiles()
         case .continueSnapshot(let partition, let budget): partitions[partition].fill(budgetBytes: budget)
         case .endSnapshot: for partition in partitions { partition.end() }
         }
@@ -70,13 +85,17 @@ final class SnapshotAssembler {
     /// The workers have done a step, and all batches before it.
     func noteDone(_ work: ExecutionJob.Work) {
         precondition(stepsInFlight > 0, "the workers have done a step that they were not given")
-        if case .beginSnapshot = work { batchesFinished() }
         stepsInFlight -= 1
+        guard case .beginSnapshot = work else { return }
+        batchesFinished()
+        if stepsInFlight == 0 { saveFiles() }
     }
+    private func saveFiles() { if let files, partitions.allSatisfy({ $0.error == nil }) { files.beginSave() } }
 
     /// Whether the next piece waits for another thread.
     var isWaiting: Bool {
         guard stepsInFlight == 0, lastDigest != nil else { return stepsInFlight > 0 }
+        guard files?.isSaving != true else { return true }
         guard partitions.allSatisfy({ $0.isOver || $0.isWaiting }) else { return false }
         return !partitions.allSatisfy(\.isOver) || isIncomplete
     }
@@ -85,13 +104,15 @@ final class SnapshotAssembler {
     /// Whether a snapshot may wait for a thread that wakes nobody.
     var isBeside: Bool {
         lastDigest != nil && stepsInFlight == 0
-            && (partitions.contains(where: \.isStreamed) || isIncomplete || partitions.allSatisfy(\.isOver))
+            && (files?.hasSave == true || partitions.contains(where: \.isStreamed) || isIncomplete
+                || partitions.allSatisfy(\.isOver))
     }
 
     /// Partitions take turns, so that none sets aside much for long.
     func take(into memory: UnsafeMutableRawBufferPointer, _ handOver: HandOver) throws -> (bytes: Int, isFinished: Bool)
     {
         precondition(stepsInFlight == 0, "a worker still writes a piece")
+        if let bytes = try files?.take(into: memory, level: level) { return (bytes, false) }
         if let bytes = try section.take(into: memory) ?? feedWriter.take(into: memory) { return (bytes, false) }
         try throwError()
         if partitions[turn].isTaken, let next = nextTurn {
@@ -118,6 +139,7 @@ final class SnapshotAssembler {
     }
     func end(_ handOver: HandOver) {
         lastDigest = nil
+        files?.endSave()
         section.end()
         feedWriter.end()
         step(.endSnapshot, handOver)
@@ -134,7 +156,7 @@ final class SnapshotAssembler {
 
     // MARK: Restoring
 
-    var isRestoring: Bool { section.isRestoring }
+    var isRestoring: Bool { section.isRestoring || hasLastPiece }
 
     /// No thread executes.
     func beginRestore(slot: UInt64, hasEnvelopes: Bool, hasHolds: Bool) throws {
@@ -142,25 +164,54 @@ final class SnapshotAssembler {
         feedReader.begin(feeds, slot: slot, isThere: hasHolds)
         sorter = SnapshotSorter()
         try section.beginRestore(envelopes, schemas: schemas, slot: slot, isThere: hasEnvelopes)
-        try record.during(.restore) { for partition in partitions { try partition.beginRestore() } }
+        (manifestReader, hasLastPiece) = (ManifestReader(level: envelopes.level), false)
+        if files == nil { try call { [self] in try beginPartitions() } }
     }
-    /// - Parameter whenWhole: called once the partitions have their last piece.
-    func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool, whenWhole: () -> Void) throws {
-        guard let piece = try section.restore(piece, isLast: isLast, into: envelopes, schemas),
+    private func beginPartitions() throws { for partition in partitions { try partition.beginRestore() } }
+
+    func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws {
+        guard let piece = try openFiles(piece, isLast: isLast),
+            let piece = try section.restore(piece, isLast: isLast, into: envelopes, schemas),
             let piece = try feedReader.restore(piece, isLast: isLast, into: feeds)
         else { return }
         if isLast { feedWriter.noteRestored(entryBytes: feedReader.entryBytes) }
-        record.enter(MachineCall(.restore))
-        defer { record.leave() }
-        if partitions.count == 1 {
-            try partitions[0].restore(piece, isLast: isLast, version: schemas.version)
+        let version = schemas.version
+        if files == nil {
+            try call { [self] in try restorePartitions(piece, isLast: isLast, version: version) }
         } else {
-            try sorter.take(piece, isLast: isLast, partitions: partitions.count) { partition, bytes, isLast in
-                try partitions[partition].restore(bytes, isLast: isLast, version: schemas.version)
+            try call { [self, copy = Array(piece)] in
+                try copy.withUnsafeBytes { try restorePartitions($0, isLast: isLast, version: version) }
             }
         }
         guard isLast else { return }
-        schemas.snapshotVersion = schemas.neededVersion()
-        whenWhole()
+        (schemas.snapshotVersion, hasLastPiece) = (schemas.neededVersion(), true)
+    }
+    /// Returns once that the partitions have restored their last piece.
+    func takeWhole() -> Bool { files?.hasStep != true && exchange(&hasLastPiece, with: false) }
+
+    /// Returns what the piece has after the list of files; `nil` while that is not whole.
+    private func openFiles(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws -> UnsafeRawBufferPointer? {
+        guard manifestReader != nil else { return piece }
+        guard let rest = try manifestReader?.take(piece, isLast: isLast) else { return nil }
+        let manifest = manifestReader.take()?.manifest
+        if let files {
+            try files.open(manifest)
+            try call { [self] in try beginPartitions() }
+        } else if manifest != nil {
+            throw SnapshotError.malformed(
+                "it has files, and this state machine opens none: run the program that wrote it")
+        }
+        return rest
+    }
+    private func restorePartitions(_ piece: UnsafeRawBufferPointer, isLast: Bool, version: Int) throws {
+        guard partitions.count > 1 else { return try partitions[0].restore(piece, isLast: isLast, version: version) }
+        try sorter.take(piece, isLast: isLast, partitions: partitions.count) { partition, bytes, isLast in
+            try partitions[partition].restore(bytes, isLast: isLast, version: version)
+        }
+    }
+    /// A state machine with files may wait for its disk, so another thread calls that one.
+    private func call(_ body: @escaping () throws -> Void) throws {
+        guard let files else { return try record.during(.restore, body) }
+        files.then { [textKeys] in try textKeys.during(body) }
     }
 }

@@ -5,12 +5,12 @@ import TriremeWire
 
 extension StateMachineHost {
     package func beginSnapshot() throws {
+        try latch.check()
         snapshot.begin(afterDigest: digestQueue.lastNumber, hasEnvelopes: hasEnvelopes, hasHolds: hasHolds, handOver)
     }
     private func handOver(_ work: ExecutionJob.Work) -> Bool {
         guard let crew, crew.threads > 0 else { return false }
-        while !crew.hasRoom { awaitWorkers() }
-        crew.give(ExecutionJob(work: work, call: MachineCall(.snapshot), version: version))
+        give(ExecutionJob(work: work, call: MachineCall(.snapshot), version: version), to: crew)
         return true
     }
     package var awaitsSnapshot: Bool {
@@ -18,7 +18,11 @@ extension StateMachineHost {
         return snapshot.isWaiting
     }
     package func continueSnapshot(into memory: UnsafeMutableRawBufferPointer) throws -> (bytes: Int, isFinished: Bool) {
-        awaitsSnapshot ? (0, false) : try snapshot.take(into: memory, handOver)
+        guard !awaitsSnapshot else { return (0, false) }
+        let piece = try snapshot.take(into: memory, handOver)
+        // The state of a machine that has failed must not become durable ◆.
+        try latch.check()
+        return piece
     }
     package func endSnapshot() { snapshot.end(handOver) }
 
@@ -44,11 +48,30 @@ extension StateMachineHost {
     package func beginRestore() throws { try beginRestore(slot: 0) }
     package func beginRestore(slot: UInt64) throws {
         drain()
+        try latch.check()
         digestQueue.removeAll()
         nextPlace = .none
         try snapshot.beginRestore(slot: slot, hasEnvelopes: hasEnvelopes, hasHolds: hasHolds)
     }
     package func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws {
-        try textKeys.during { try snapshot.restore(piece, isLast: isLast) { timerAt = state.nextTimer } }
+        try reportingFailure { try textKeys.during { try snapshot.restore(piece, isLast: isLast) } }
+        if snapshot.takeWhole() { noteWholeState() }
+    }
+    package func isRestoringBeside(waits: Bool) throws -> Bool {
+        let isBusy = try reportingFailure { try snapshot.files?.isBusy(waits: waits) ?? false }
+        if snapshot.takeWhole() { noteWholeState() }
+        return isBusy
+    }
+    package func beginWithoutSnapshot() throws {
+        guard let files = snapshot.files else { return }
+        try files.open(nil)
+        _ = try isRestoringBeside(waits: true)
+        noteWholeState()
+    }
+    /// The state machine's own reason says more than the error with which it then returns.
+    private func reportingFailure<Value>(_ body: () throws -> Value) throws -> Value {
+        let result = Result(catching: body)
+        try latch.check()
+        return try result.get()
     }
 }

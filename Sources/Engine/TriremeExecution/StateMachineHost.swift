@@ -26,6 +26,10 @@ package struct ExecutionSettings {
     package var calls = CallNotes()
     package var feeds = FeedSettings()
     package var schemas = SchemaSettings()
+    /// Whoever owns the host binds it to each thread that calls the host, and to that of `files`.
+    package var failure: FailureLatch = FailureLatch()
+    /// Where the state machine's ``StateFiles`` go.
+    package var files: SnapshotFiles?
     /// The host sets it.
     var textKeys: TextKeyRule = TextKeyRule { _ in }
     package init(_ choice: ExecutionChoice) { self.choice = choice }
@@ -73,6 +77,9 @@ package final class StateMachineHost: Application {
     let digests: StateDigests
     @exclusivity(unchecked) var digestQueue: DigestQueue
     let snapshot: SnapshotAssembler
+    let latch: FailureLatch
+    /// A state machine with files gets no call before it has opened them.
+    @exclusivity(unchecked) private var isOpen: Bool = false
 
     /// What was timed here, and what crews that are gone had told.
     @exclusivity(unchecked) private var timed = WorkerAccount()
@@ -90,20 +97,28 @@ package final class StateMachineHost: Application {
         rules = settings.replies
         feeds = Feeds(settings.feeds)
         schemas = SchemaWarden(state, settings.schemas)
-        timerAt = state.nextTimer
+        (timerAt, latch) = (.max, settings.failure)
+        settings.files?.isReportedDamaged = { [latch = settings.failure] in latch.failure?.isDamage == true }
         replies = ReplyWriter(maximumBytes: rules.maximumBytes, budget: rules.budget)
         record = settings.calls.record(ofThread: 0)
         digests = StateDigests(state, usesThreads: settings.worksBeside)
         digestQueue = DigestQueue(digests)
         snapshot = SnapshotAssembler(
-            state, envelopes, feeds, schemas, digests, record, usesThreads: settings.worksBeside)
+            state, envelopes, feeds, schemas, digests, record, settings)
         schemas.drain = { [unowned self] in drain() }
         schemas.migrating = { [unowned self] calls in
             drain()
+            // No backlog can keep a migration out of the files that are being saved ◆.
+            snapshot.files?.snapshots.finishJobs()
             record.during(.migration) { textKeys.during(calls) }
             timerAt = state.nextTimer
         }
-        useThreads(choice.threads)
+        if settings.files == nil { noteWholeState() }
+    }
+    /// The state is the initial one, or that of a snapshot.
+    func noteWholeState() {
+        timerAt = state.nextTimer
+        if !exchange(&isOpen, with: true) { useThreads(choice.threads) }
     }
     /// One state machine on the caller's thread.
     package convenience init<Machine: StateMachine & ~Copyable>(_ machine: consuming Machine, sink: any ReplySink) {
@@ -139,6 +154,8 @@ package final class StateMachineHost: Application {
     private func execute(
         _ batch: BatchDescriptor, _ payload: UnsafeRawBufferPointer, _ slot: UInt64, _ timestamp: UInt64, isOwn: Bool
     ) -> Bool {
+        // The batch then stays handed over for good.
+        guard !latch.isSet else { return false }
         let index = slot == nextPlace.slot ? nextPlace.index : 0
         // Timers fire before a batch without commands too, and a read's place must tell their events from the next batch's ◆.
         nextPlace = OrderPosition(slot: slot, index: index &+ max(batch.count, hasHolds ? 1 : 0))
@@ -153,14 +170,14 @@ package final class StateMachineHost: Application {
         guard schemas.admits(job, isTimerDue: isTimerDue(at: timestamp)) else { return true }
         guard let crew else {
             textKeys.during { executeHere(job) }
-            return true
+            return !latch.isSet
         }
         handedBatches += 1
         crew.give(job)
         guard crew.threads == 0 else { return false }
         collect()
         executed = 0
-        return true
+        return !latch.isSet
     }
     private func isTimerDue(at time: UInt64) -> Bool {
         drain()
@@ -179,6 +196,8 @@ package final class StateMachineHost: Application {
         job.end(machine, record, events: &replies.events)
         timerAt = machine.nextTimer
         record.leave()
+        // A local error must never become a result ◆.
+        guard !latch.isSet else { return }
         replies.check(rules, slot: job.slot)
         if job.judged != nil { replies.finishAll() }
         let range = replies.endBatch()
@@ -200,6 +219,7 @@ package final class StateMachineHost: Application {
     }
 
     package func answer(_ reads: ReadBatch, to answers: any AnswerSink) {
+        guard !latch.isSet else { return }
         var call = MachineCall(.answer)
         call.slot = reads.slot
         var job = ExecutionJob(
@@ -228,6 +248,7 @@ package final class StateMachineHost: Application {
             _ = replies.endBatch()
         }
         record.leave()
+        guard !latch.isSet else { return }
         replies.handOver()
         replies.events.removeAll()
         if since > 0 { account(commands: reads.count, since: since) }
@@ -241,11 +262,19 @@ package final class StateMachineHost: Application {
     package var hasRoomForReads: Bool { crew?.hasRoom ?? true }
 
     package var hasRoom: Bool {
-        guard !feeds.isBackedUp else { return false }
+        guard !feeds.isBackedUp, !latch.isSet else { return false }
         guard let crew, crew.threads > 0 else { return true }
         return crew.hasRoom && Int(crew.given - crew.taken) - readJobs < crew.batchesAhead
     }
-    package var hasExecuted: Bool { executed > 0 || crew?.hasFinished ?? false }
+    package var hasExecuted: Bool { executed > 0 || crew?.hasFinished ?? false || latch.isSet }
+    package var failure: Sentence? {
+        latch.failure.map {
+            "the state machine has failed: \(String($0.reason.prefix(1_000)).printable); "
+                + ($0.isDamage && settings.files != nil
+                    ? "start this replica again, and it fetches another member's snapshot"
+                    : "remove the cause, and start this replica again")
+        }
+    }
     package func takeExecuted() -> Int {
         if crew != nil { collect() }
         defer { executed = 0 }
@@ -285,14 +314,21 @@ package final class StateMachineHost: Application {
         guard let crew else { return }
         var looks = 0
         while crew.taken < crew.given {
+            guard !latch.isSet else { return crew.end() }
             awaitWorkers()
             looks += 1
             if looks < 1_000 { trm_pause() } else { usleep(20) }
         }
     }
 
+    /// Gives a job to the workers as soon as they have room. After a failure it is never done.
+    func give(_ job: ExecutionJob, to crew: ExecutionCrew) {
+        while !crew.hasRoom, !latch.isSet { awaitWorkers() }
+        if crew.hasRoom { crew.give(job) }
+    }
+
     /// One look at what the workers have done.
-    func awaitWorkers() {
+    private func awaitWorkers() {
         if settings.isDriven { for worker in 0..<(crew?.threads ?? 0) { step(worker: worker) } }
         collect()
     }
@@ -305,12 +341,12 @@ package final class StateMachineHost: Application {
 
     package func beginDigest() -> TimedDigest? {
         let number = digestQueue.takeNumber()
-        if let crew, crew.threads > 0, crew.taken < crew.given || !digestQueue.isNextQuick {
-            while !crew.hasRoom { awaitWorkers() }
-            crew.give(ExecutionJob(work: .digest(number: number), call: MachineCall(.digest)))
+        if let crew, crew.threads > 0, crew.taken < crew.given || !digestQueue.isNextQuick || settings.files != nil {
+            give(ExecutionJob(work: .digest(number: number), call: MachineCall(.digest)), to: crew)
             return nil
         }
         let digest = record.during(.digest) { digests.begin(number, of: 0..<state.count) }
+        guard !latch.isSet else { return nil }
         digestQueue.append(digest, number: number, eventSum: feeds.eventSum)
         return digestQueue.count == 1 ? takeDigest() : nil
     }
@@ -369,6 +405,7 @@ package final class StateMachineHost: Application {
     }
     /// Where the events and commands of the batches that have finished are read.
     package var feedBoard: FeedBoard { feeds.board }
+    package var snapshotFiles: SnapshotFiles? { settings.files }
     package var feedKeeper: (any FeedKeeper)? { feeds.keeper }
     package func tell(isRefusing: Bool) { feeds.tell(isRefusing: isRefusing) }
     package var hasSubscribers: Bool { feeds.board.isAwaited }
@@ -388,6 +425,7 @@ package final class StateMachineHost: Application {
     }
     package func end() {
         feeds.keeper?.close()
+        settings.files?.close()
         crew?.end()
         crew = nil
     }
@@ -439,10 +477,12 @@ package final class StateMachineHost: Application {
             isTold = true
             return choice.sentence(isFirst: true)
         }
-        let load = ExecutionLoad(
+        guard isOpen else { return nil }
+        var load = ExecutionLoad(
             elapsed: now &- look.now, reactor: reactor &- look.reactor,
             executing: account.busyNanoseconds &- look.account.busyNanoseconds,
             commands: account.commands &- look.account.commands, batches: account.batches &- look.account.batches)
+        load.isStalled = underWay > 0 && load.batches == 0
         crew?.batchesAhead = load.batchesAhead
         let threads = choice.review(load)
         guard threads != crew?.threads ?? 0 else { return nil }
@@ -452,6 +492,7 @@ package final class StateMachineHost: Application {
     /// Goes on with so many threads, or with none where the system gives no more.
     private func useThreads(_ threads: Int) {
         drain()
+        guard !latch.isSet else { return }
         if let crew {
             crew.end()
             timed.busyNanoseconds &+= crew.account.busyNanoseconds

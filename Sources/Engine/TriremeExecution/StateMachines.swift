@@ -47,12 +47,17 @@ package struct StateMachines {
         return result
     }
 
+    /// One for each partition; none for a state in memory.
+    package var files: [any StateFiles] { machines.compactMap(\.stateFiles) }
     package var count: Int { machines.count }
     package var newestVersion: Int { machines[0].newestVersion }
     package var oldestVersion: Int { followers.first?.oldestVersion ?? machines[0].oldestCodeVersion }
     var followers: [any SchemaFollower] { machines.compactMap { $0.schemaLink as? any SchemaFollower } }
-    /// Why the versions that the state machine declares contradict each other.
+    /// Why the state machine's declarations contradict each other.
     package var contradiction: String? {
+        if ![0, count].contains(files.count) {
+            return "\(files.count) of \(count) partitions have stateFiles: give them to all, or to none"
+        }
         guard newestVersion > 0 else { return nil }
         if !(1...newestVersion).contains(oldestVersion) {
             return

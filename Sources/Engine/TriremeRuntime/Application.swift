@@ -42,6 +42,15 @@ public protocol Application: AnyObject {
     /// The next bytes of it, in order; the state is whole after the last.
     func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws
 
+    /// Whether another thread still works on the last piece. The next one follows when it is done.
+    ///
+    /// - Parameter waits: at a start, where the caller has nothing else to do.
+    func isRestoringBeside(waits: Bool) throws -> Bool
+    /// A start has found no snapshot, so nothing is restored.
+    func beginWithoutSnapshot() throws
+    /// Set once the state machine has ended its replica. Nothing is executed after that.
+    var failure: Sentence? { get }
+
     /// The next `count` own batches, in the order of sealing, were executed by others and came with a snapshot: nobody here has
     /// their replies.
     func skipOwn(batches count: Int)
@@ -60,6 +69,8 @@ public protocol Application: AnyObject {
     var schemaKeeper: (any SchemaKeeper)? { get }
     /// `nil`: this application has no files of feeds.
     var feedKeeper: (any FeedKeeper)? { get }
+    /// `nil`: its state is in memory.
+    var snapshotFiles: SnapshotFiles? { get }
 
     /// Answers reads from the state after every batch that was handed over. `sink` gets the answers in this call, or in a later one if other
     /// threads execute.
@@ -167,6 +178,10 @@ extension Application {
     public func use(level: UInt8) {}
     public var schemaKeeper: (any SchemaKeeper)? { nil }
     public var feedKeeper: (any FeedKeeper)? { nil }
+    public var snapshotFiles: SnapshotFiles? { nil }
+    public func isRestoringBeside(waits: Bool) throws -> Bool { false }
+    public func beginWithoutSnapshot() throws {}
+    public var failure: Sentence? { nil }
     public var snapshotEntryBytes: (next: UInt64, former: UInt64) { (0, 0) }
     public func omitEntriesFromSnapshot() {}
     public func snapshotBecameDurable() {}

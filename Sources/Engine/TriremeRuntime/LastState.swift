@@ -96,6 +96,11 @@ public struct LastState: ~Copyable {
         self.progress = progress
     }
 
+    /// For a state machine with files.
+    package mutating func makeScratchState(beside output: String) throws(StorageError) -> ScratchState {
+        try ScratchState(beside: output, from: &directory)
+    }
+
     /// Brings a state machine there, which is in its initial state.
     public mutating func execute(in application: any Application) throws(StorageError) {
         // Only the snapshot's header has the versions that say how to read it.
@@ -109,6 +114,8 @@ public struct LastState: ~Copyable {
                     progress("restoring the snapshot", readBytes, snapshot.lengthBytes)
                 }
             }
+        } else {
+            try application.beginEmpty()
         }
         let frame = UnsafeMutableRawBufferPointer.allocate(
             byteCount: Limits.batchBytesMaximum, alignment: Limits.pageBytes)
@@ -156,6 +163,7 @@ public struct LastState: ~Copyable {
     }
 
     private func heedSchema(of application: any Application) throws(StorageError) {
+        if let reason = application.failure { throw StorageError(.stateMachine, reason) }
         if let reason = application.schemaKeeper?.takeObjection() ?? application.schemaKeeper?.obstacle {
             throw StorageError(.stateMachine, reason)
         }
@@ -175,7 +183,8 @@ public struct LastState: ~Copyable {
         defer { application.endSnapshot() }
         var writtenBytes: UInt64 = 0
         return try Backup.write(
-            to: path, of: directory.superblock, slot: slot, cut: cut, digest: digest, feedsOf: directory.path
+            to: path, of: directory.superblock, slot: slot, cut: cut, digest: digest, feedsOf: directory.path,
+            filesOn: application.snapshotFiles?.disk
         ) {
             (room) throws(StorageError) in
             let piece = try written { try application.continueSnapshot(into: room) }

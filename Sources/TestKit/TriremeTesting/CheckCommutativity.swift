@@ -35,8 +35,10 @@ public func checkCommutativity<Service: CommutingService, Value: Equatable>(
         )
     }
     /// Each place has a slot of its own, so leaving a command out moves no other one.
-    func execute(_ places: [Int?]) -> (service: Service, replies: [Int: [UInt8]?]) {
-        var (execution, replies) = (Execution(blueprint, version: blueprint.make()[0].newestVersion), [Int: [UInt8]?]())
+    func execute(_ places: [Int?]) throws -> (service: Service, replies: [Int: [UInt8]?]) {
+        var (execution, replies) = (
+            try Execution(blueprint, version: blueprint.make()[0].newestVersion), [Int: [UInt8]?]()
+        )
         for place in places {
             _ = execution.execute([.wait(.zero)])
             guard let place else { continue }
@@ -44,8 +46,8 @@ public func checkCommutativity<Service: CommutingService, Value: Equatable>(
         }
         return (Partitions<ServiceMachine<Service>>(execution.state)[0].service, replies)
     }
-    func view(_ first: [Int?], _ second: [Int?] = []) -> [Value] {
-        let shares = [execute(first).service, execute(second).service]
+    func view(_ first: [Int?], _ second: [Int?] = []) throws -> [Value] {
+        let shares = try [execute(first).service, execute(second).service]
         return views.map { query in
             shares.enumerated().reduce(into: initial) { fold(&$0, $1.offset, $1.element.answer(query)) }
         }
@@ -53,8 +55,8 @@ public func checkCommutativity<Service: CommutingService, Value: Equatable>(
     for (count, a) in commuting.enumerated() {
         let before: [Int?] = Array(commuting[..<count])
         for b in commuting[count...] {
-            let expected = view(before + [a, b])
-            for (way, found) in [
+            let expected = try view(before + [a, b])
+            for (way, found) in try [
                 ("in the other order", view(before + [b, a])), ("in separate shares", view(before + [a], [b])),
             ]
             where found != expected {
@@ -67,7 +69,7 @@ public func checkCommutativity<Service: CommutingService, Value: Equatable>(
         }
     }
     for order in [all, keyed + commuting, commuting + keyed] {
-        let (together, alone) = (execute(order), execute(order.map { keyed.contains($0) ? $0 : nil }))
+        let (together, alone) = try (execute(order), execute(order.map { keyed.contains($0) ? $0 : nil }))
         let reader =
             keyed.first { together.replies[$0] != alone.replies[$0] }.map {
                 "the reply to command \($0), \(commands[$0]),"
@@ -82,7 +84,7 @@ public func checkCommutativity<Service: CommutingService, Value: Equatable>(
                     "\(reader) depends on commuting commands, of which a shard has only some: read the share only in queries for which readsShare is true"
             )
         }
-        guard view(order) == view(order.map { keyed.contains($0) ? nil : $0 }) else {
+        guard try view(order) == view(order.map { keyed.contains($0) ? nil : $0 }) else {
             throw CommutativityFailure(
                 description:
                     "the keyed commands change the views, and each reaches only one share: keep the share apart from the keyed state"

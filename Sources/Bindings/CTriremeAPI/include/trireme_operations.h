@@ -14,6 +14,7 @@ typedef struct trireme_backup_file {
     uint32_t flags;
     const char *path;
     const char *key_file; /* From `trireme keygen`, for an encrypted backup. NULL for a plain one. */
+    const char *pool;     /* For a state with files: a folder that several backups share, so that each adds only new files. Or NULL. */
 } trireme_backup_file;
 
 /* In a cluster file, a cluster's ID is `high` and then `low`, with 16 hexadecimal digits each. */

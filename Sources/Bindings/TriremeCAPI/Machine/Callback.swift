@@ -12,6 +12,10 @@ enum Callback {
         return try body()
     }
 
+    static func check(_ result: Int32, of callback: String) throws(TriremeError) {
+        guard result == 0 else { throw TriremeError(.stateMachine, "the callback \(callback) has returned \(result)") }
+    }
+
     /// Call it before anything that may wait for a replica.
     static func prepareToWait() throws(TriremeError) {
         guard !isRunning else {

@@ -24,6 +24,7 @@ final class CallbackMachine: StateMachine {
     }
 
     var newestVersion: Int { max(1, Int(callbacks.newest_version)) }
+    var stateFiles: (any StateFiles)? { CallbackFiles(callbacks, state: state) }
     var digest: UInt64 { Callback.run { callbacks.digest(state) } }
 
     func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
@@ -69,7 +70,7 @@ final class CallbackMachine: StateMachine {
     }
     private func progress(_ result: Int32, of callback: String) throws(TriremeError) -> SnapshotProgress {
         guard result == TRIREME_MORE else {
-            try check(result, of: callback)
+            try Callback.check(result, of: callback)
             return .finished
         }
         guard callbacks.snapshot_piece != nil else {
@@ -92,15 +93,12 @@ final class CallbackMachine: StateMachine {
                 size: UInt32(MemoryLayout<trireme_piece>.size), version: version, is_first: isFirstPiece ? 1 : 0,
                 is_last: reader.isLast ? 1 : 0, data: rest.baseAddress, length: rest.count)
             isFirstPiece = false
-            try check(Callback.run { restorePiece(state, &piece, &used) }, of: "restore_piece")
+            try Callback.check(Callback.run { restorePiece(state, &piece, &used) }, of: "restore_piece")
         } else if reader.isLast {
-            try check(Callback.run { callbacks.restore(state, version, rest.baseAddress, rest.count) }, of: "restore")
+            try Callback.check(
+                Callback.run { callbacks.restore(state, version, rest.baseAddress, rest.count) }, of: "restore")
             used = rest.count
         }
         _ = try reader.read(bytes: used)
-    }
-
-    private func check(_ result: Int32, of callback: String) throws(TriremeError) {
-        guard result == 0 else { throw TriremeError(.stateMachine, "the callback \(callback) has returned \(result)") }
     }
 }

@@ -17,16 +17,22 @@ final class CallbackStates {
         self.callbacks = callbacks
         self.user = user
         for partition in 0..<partitions {
-            let made =
-                if let create = callbacks.create_in_shard { create(user, UInt32(shard), UInt32(partition)) } else {
+            let latch = FailureLatch()
+            let made = latch.during {
+                if let create = callbacks.create_in_shard {
+                    create(user, UInt32(shard), UInt32(partition))
+                } else {
                     callbacks.create(user, UInt32(partition))
                 }
-            guard let state = made else {
+            }
+            if let made { self.partitions.append(CallbackMachine(callbacks, state: made)) }
+            guard made != nil, !latch.isSet else {
                 destroy()
                 throw TriremeError(
-                    .stateMachine, "create has returned NULL for partition \(partition); a state is needed")
+                    .stateMachine,
+                    latch.failure.map { "create has failed for partition \(partition): \($0.reason.printable)" }
+                        ?? "create has returned NULL for partition \(partition); a state is needed")
             }
-            self.partitions.append(CallbackMachine(callbacks, state: state))
         }
     }
     /// No thread may use the states any more.
@@ -57,6 +63,8 @@ final class CallbackStates {
             ("restore", callbacks.restore == nil && callbacks.restore_piece == nil, " without restore_piece"),
             ("fire", callbacks.fire == nil && callbacks.next_timer != nil, " with next_timer"),
             ("next_timer", callbacks.next_timer == nil && callbacks.fire != nil, " with fire"),
+            ("open_files", callbacks.open_files == nil && callbacks.save_files != nil, " with save_files"),
+            ("save_files", callbacks.save_files == nil && callbacks.open_files != nil, " with open_files"),
             ("route", callbacks.route == nil && partitions > 1, " for the cluster file's \(partitions) partitions"),
         ]
         if let rule = rules.first(where: \.isMissing) {

@@ -7,11 +7,13 @@ private struct BackupFile {
     let path: String
     let keyFile: String?
     let allowsStale: Bool
+    let pool: String?
 
     init(_ pointer: UnsafeRawPointer?) throws(TriremeError) {
         let file = try trireme_backup_file(from: pointer, "file")
         try check(flags: file.flags, known: TRIREME_ALLOW_STALE, of: "the file")
         (path, keyFile, allowsStale) = (try required(text(file.path), "path"), text(file.key_file), file.flags != 0)
+        pool = text(file.pool)
     }
 }
 
@@ -37,7 +39,9 @@ public func writeBackup(
         let (replica, file) = (try ReplicaHandle.at(pointer).replica, try BackupFile(file))
         try summarizing(into: summary) { () throws(TriremeError) in
             try blocking(cancellingAfter: duration(milliseconds: timeout)) { () throws(TriremeError) in
-                try await replica.backup(to: file.path, allowStale: file.allowsStale, keyFile: file.keyFile).summary
+                try await replica.backup(
+                    to: file.path, allowStale: file.allowsStale, keyFile: file.keyFile, pool: file.pool
+                ).summary
             }
         }
     }
@@ -50,7 +54,7 @@ public func verifyBackup(_ file: UnsafeRawPointer?, _ summary: UnsafeMutableRawP
         let file = try BackupFile(file)
         try summarizing(into: summary) { () throws(TriremeError) in
             try blocking { () throws(TriremeError) in
-                try await Replica.verifyBackup(at: file.path, keyFile: file.keyFile)
+                try await Replica.verifyBackup(at: file.path, keyFile: file.keyFile, pool: file.pool)
             }
         }
     }
@@ -67,7 +71,8 @@ public func restoreBackup(_ options: UnsafeRawPointer?, _ file: UnsafeRawPointer
         }
         try blocking { () throws(TriremeError) in
             try await Replica.restore(
-                configuration, id: id, dataDirectory: directory, from: file.path, keyFile: file.keyFile)
+                configuration, id: id, dataDirectory: directory, from: file.path, keyFile: file.keyFile, pool: file.pool
+            )
         }
     }
 }

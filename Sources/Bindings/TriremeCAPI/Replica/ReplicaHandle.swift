@@ -27,7 +27,7 @@ final class ReplicaHandle: @unchecked Sendable {
             throw .argument(
                 "machine is NULL, and member \(id) is a \(role.rawValue); only a witness needs no state machine")
         }
-        let claim = try StartClaim(directory, flags: options.flags)
+        let claim = try StartClaim(directory, flags: options.flags, makesParents: true)
         defer { extendLifetime(claim) }
         var states: CallbackStates?
         if let machine = options.machine, role != .witness, substitute == nil {

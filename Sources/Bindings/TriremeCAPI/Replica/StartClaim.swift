@@ -3,6 +3,7 @@ import CTrireme
 import CTriremeAPI
 import Glibc
 import Trireme
+import TriremeStorage
 
 /// `create` may empty the service's own files, and it runs before the replica locks its directory. So a start first waits until that lock is free.
 /// It holds a record lock on the directory until the replica has its own lock, which keeps a simultaneous start away.
@@ -34,8 +35,15 @@ struct StartClaim: ~Copyable {
     }
 
     /// For a start with these options.
-    init(_ directory: String, flags: UInt32) throws(TriremeError) {
-        try self.init(absolute(directory), isNew: Int(flags) & (TRIREME_FORMAT | TRIREME_JOIN) != 0)
+    ///
+    /// - Parameter makesParents: a replica makes the directories above its own, and a host does not.
+    init(_ directory: String, flags: UInt32, makesParents: Bool = false) throws(TriremeError) {
+        let (path, isNew) = (absolute(directory), Int(flags) & (TRIREME_FORMAT | TRIREME_JOIN) != 0)
+        // The start says what is wrong where this fails.
+        if isNew, makesParents, access(path, F_OK) != 0, (try? DirectoryEntries.makeDirectories(path)) != nil {
+            rmdir(path)
+        }
+        try self.init(path, isNew: isNew)
     }
 
     deinit {

@@ -141,8 +141,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         note(
             "schema: \(SchemaDesk.doubt), so it waits for another member's state; if all members say this, delete their files schema and service, and start the first schema's program once; if the other program has taken a snapshot, restore a backup instead"
         )
-        _ = states.beginResync(
-            among: others, stateBytes: log.snapshotDescription?.lengthBytes ?? 0, now: now, core: &core)
+        _ = states.beginResync(among: others, stateBytes: stateBytes, now: now, core: &core)
         step(.handOver(to: donor))
     }
 
@@ -280,7 +279,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             slot: max(core.executor.slot, execution.cursor.slot),
             timestamp: max(core.executor.cut.timestamp, execution.cursor.timestamp),
             isStateWhole: !transfer.fetcher.holdsExecution && !core.snapshot.isLost && !core.snapshot.isRejected
-                && !schemas.holdsReads,
+                && !schemas.holdsReads && !files.isDamaged,
             sealed: own.sealed, executed: own.executed, refusal: refusal, hearsQuorum: hearsQuorum)
         let wasStalled = reads.isStalled
         let mayFollow = reads.serve(surroundings, before: batch, core: core, application: application) {

@@ -59,7 +59,13 @@ public struct RecoveredState: ~Copyable {
         of log: inout Log<Device>, into application: any Application,
         advanced: (Int) throws(StorageError) -> Void = { _ in }
     ) throws(StorageError) -> StorageError? {
-        guard let snapshot = log.snapshotDescription else { return nil }
+        let files = application.snapshotFiles
+        try files?.start()
+        guard let snapshot = log.snapshotDescription else {
+            try application.beginEmpty()
+            files?.noteStart(with: nil, isOpen: true)
+            return nil
+        }
         do throws(StorageError) {
             let digest = log.currentSnapshot?.digest
             let warning = try application.restore(snapshot, digest: digest, restoreCheck) {
@@ -70,10 +76,12 @@ public struct RecoveredState: ~Copyable {
                 }
             }
             if let warning { notices.add(warning) }
+            files?.noteStart(with: log.currentSnapshot?.name, isOpen: true)
             return nil
         } catch {
             guard error.code == .damaged, !core.membership.isAlone else { throw error }
             core.lackSnapshot()
+            files?.noteStart(with: log.currentSnapshot?.name, isOpen: false)
             return error
         }
     }
@@ -151,6 +159,13 @@ extension Application {
         use(version: versions.machine)
     }
 
+    func beginEmpty() throws(StorageError) {
+        do { try beginWithoutSnapshot() } catch {
+            throw error as? StorageError
+                ?? StorageError(.stateMachine, "the state machine could not open its files: \(error)")
+        }
+    }
+
     /// Replaces the state by a snapshot, whose pieces `read` gives in their order.
     ///
     /// - Returns: a warning for the log, if there is one.
@@ -161,6 +176,9 @@ extension Application {
         func taken(_ body: () throws -> Void) throws(StorageError) {
             do {
                 try body()
+                _ = try isRestoringBeside(waits: true)
+            } catch let error as StorageError {
+                throw error
             } catch {
                 throw StorageError(
                     .stateMachine, "the snapshot of slot \(snapshot.slot) could not be restored: \(error)")
@@ -174,7 +192,7 @@ extension Application {
         do {
             return try check.check(self, written: digest, slot: snapshot.slot)
         } catch {
-            throw StorageError(.stateMachine, error.description)
+            throw StorageError(.stateMachine, failure?.text ?? error.description)
         }
     }
 }

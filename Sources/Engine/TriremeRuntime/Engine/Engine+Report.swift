@@ -130,7 +130,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         report.snapshotSlot = core.snapshot.slot
         snapshots.fill(&report, core: core)
         // One in memory is no news.
-        report.snapshotBytes = log.device.isDurable ? log.snapshotDescription?.lengthBytes ?? 0 : 0
+        report.snapshotBytes = log.device.isDurable ? stateBytes : 0
         (report.progressBytes, report.progressTotalBytes) = transfer.fetcher.progress(log)
         report.electionCause = core.election.suspicions > reporting.toldSuspicions ? core.election.cause : .handOver
         if core.sequencer != nil { reporting.toldSuspicions = core.election.suspicions }

@@ -77,6 +77,13 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         discardSnapshots()
         repairDamage()
         scrubber.turn(now: now, hasSnapshot: !core.snapshot.isLost, log: &log)
+        let keepsFormer = files.hasFormer && snapshotDemand.isServingFormer
+        if let successor = files.turn(
+            now: now, keepsFormer: keepsFormer, fetch: transfer.fetcher.phase,
+            log: log, states: &states, core: &core, tally: &tally)
+        {
+            step(.handOver(to: successor))
+        }
         takeExposure()
         considerReadmission()
         if failure == nil { states.turn(now: now, slot: wholeSlot, core: core, log: &log, network: &network) }
@@ -86,6 +93,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         core.note(
             .hasSnapshot(
                 log.device.isDurable && core.snapshot.slot > 0 && !core.snapshot.isLost && !states.comparison.hasDispute
+                    && !files.isDamaged
             ))
         if states.resync.donors != nil || bypass.donors != nil {
             let fetched = transfer.fetcher.holdsExecution ? nil : transfer.fetcher.progress(log).0
@@ -115,7 +123,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     private var roundDue: UInt64 {
-        var due = min(snapshotDue, scrubber.nextDue(log))
+        var due = min(snapshotDue, scrubber.nextDue(log), files.dueAt)
         if let vouchDueAt = rounds.vouchDueAt {
             due = min(due, max(vouchDueAt, now + settings.vouchAfterNanoseconds / 16))
         }

@@ -123,6 +123,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         application.executionTurnEnded()
         stages.occupancy(window: own.inFlight, logQueue: log.recordsQueued)
         if let fatal = core.fatal { failure = EngineFailure(fatal) }
+        if let reason = application.failure { failure = EngineFailure(reason) }
         turnState.coreDueAt = core.nextDue
         turnState.dueAt = nextDue()
         return turnState.dueAt

@@ -27,6 +27,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     var reporting = Reporting()
     var schemas: SchemaDesk
     var feeds: FeedDesk
+    var files: FileDesk
 
     // Batches.
     var own: OwnLane
@@ -69,6 +70,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         settings.generation = log.generation
         if let covered = log.currentSnapshot?.members { recovered.core.recover(covered: covered.membership) }
         let total = log.snapshotDescription?.lengthBytes ?? 0
+        // The directory is unlocked when the start fails.
+        var isOpen = false
+        defer { if !isOpen { application.snapshotFiles?.close() } }
         let damage = try recovered.restoreSnapshot(of: &log, into: application) { (bytes) throws(StorageError) in
             try restored(bytes, total)
         }
@@ -76,6 +80,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
             recovered.notices.add(
                 "\(damage.message). This replica fetches that snapshot first, and casts no vote until it has it")
         }
+        isOpen = true
         return Engine(
             settings: settings, recovered: recovered, log: log, network: network, pool: pool, application: application,
             gateway: gateway)
@@ -95,7 +100,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
             core.becomeForgetful()
         }
         core.note(.logIsAlone(log.isAlone))
-        transfer = SnapshotTransfer(settings: settings, blockBytes: log.snapshotBlockBytes)
+        transfer = SnapshotTransfer(
+            settings: settings, blockBytes: log.snapshotBlockBytes, files: application.snapshotFiles)
         bypass = ReplayBypass(
             isJoiner: log.generation.epoch > settings.core.epoch && !settings.core.isWitness,
             needsRecent: application.schemaKeeper?.needsRecentSnapshot == true)
@@ -118,6 +124,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
                 waitsForSlowMembers: settings.waitsForSlowMembers, catchUpPercent: settings.catchUpPercent))
         schemas = SchemaDesk(application.schemaKeeper)
         feeds = FeedDesk(application.feedKeeper)
+        files = FileDesk(application.snapshotFiles, settings)
         reads = Reads(gateway, refuseAfterNanoseconds: settings.refuseAfterNanoseconds)
         damage = DamageRepair(settings, lost: recovered.damage)
         batches = BatchCache(settings, store: recovered.store, pool: pool)
@@ -168,6 +175,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
 
     // MARK: The state
 
+    /// Of the durable snapshot with its files.
+    var stateBytes: UInt64 { (log.snapshotDescription?.lengthBytes ?? 0) + files.bytes }
     var isBetweenSlots: Bool { core.executor.isBetweenSlots && !execution.cursor.isActive }
     /// The last slot that was executed, if the state machine has or will have exactly the state after it.
     var wholeSlot: UInt64? { isBetweenSlots ? restoredSlot : nil }
@@ -185,8 +194,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     /// The operator's word that this replica takes the state of `donor`; without one, that of the majority which has outvoted it.
     public mutating func beginResync(from donor: ReplicaID?) {
         let donors = states.beginResync(
-            among: donor.map { MemberSet([$0.index]) }, stateBytes: log.snapshotDescription?.lengthBytes ?? 0, now: now,
-            core: &core)
+            among: donor.map { MemberSet([$0.index]) }, stateBytes: stateBytes, now: now, core: &core)
         // A sequencer that executes nothing would soon order nothing.
         if let successor = donors.members.first { step(.handOver(to: ReplicaID(successor))) }
     }

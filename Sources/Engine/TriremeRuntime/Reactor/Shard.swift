@@ -57,7 +57,8 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         var due = engine.turn(now: now, wallClock: trm_realtime_nanoseconds() / 1_000)
         if let failure = engine.failure {
             if engine.loss.isOldCopy || engine.core.fatal?.cause == .outgrown { reactor.options.onOldCopy() }
-            throw RuntimeError(.ended, failure.sentence)
+            throw RuntimeError(
+                neighbours.application.failure == nil ? .ended : .storage(.stateMachine), failure.sentence)
         }
         if engine.hasNotice, let notice = engine.takeNotice() { reactor.options.tell(.warning(notice)) }
         // Housekeeping takes as long as a lone command, so it waits for a turn that no client waits for.

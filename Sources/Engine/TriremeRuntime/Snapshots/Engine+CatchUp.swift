@@ -14,7 +14,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Nothing is executed while another state is on its way in, or while the snapshot has to keep up with what it changes.
     var executionWaits: Bool {
         transfer.fetcher.holdsExecution || core.snapshot.isLost || core.snapshot.isRejected
-            || snapshots.holdsExecution
+            || snapshots.holdsExecution || files.isDamaged
     }
     /// The last slot whose state the application has whole.
     public var restoredSlot: UInt64? {
@@ -27,8 +27,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         guard transfer.fetcher.phase == .restoring else {
             feeds.note(isFetching: transfer.fetcher.isActive, states: states, core: core)
             transfer.fetcher.shortcut.review(
-                core, stateBytes: log.snapshotDescription?.lengthBytes ?? 0, isAllowed: !states.comparison.hasDispute,
-                now: now)
+                core, stateBytes: stateBytes, isAllowed: !states.comparison.hasDispute, now: now)
             // The batches stay away because nobody requests them.
             if transfer.fetcher.takesShortcut { core.note(.decidedBatchArrived) }
             if let slot = transfer.fetcher.foreignSlot { return fail(foreignSlot: slot) }
@@ -36,7 +35,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             if core.isStranded { bypass.noteStranded(core: core, now: now) }
             transfer.fetcher.leastSlot = bypass.leastSlot
             transfer.fetcher.isPressed = brake.pressed.contains(settings.core.me)
-            return transfer.fetcher.turn(now: now, mayBegin: mayBegin, core: &core, log: &log, network: &network)
+            transfer.fetcher.turn(now: now, mayBegin: mayBegin, core: &core, log: &log, network: &network)
+            // Damage that is found during a fetch interrupts it, and the next round checks all files again.
+            guard let obstacle = transfer.fetcher.takeObstacle(), obstacle.code != .interrupted else { return }
+            guard obstacle.code == .full else {
+                failure = EngineFailure(obstacle.sentence)
+                return
+            }
+            return snapshots.refuse(0, obstacle, now: now, tally: &tally)
         }
         guard failure == nil else { return }
         do throws(EngineFailure) {
@@ -46,6 +52,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
     }
     mutating func serveSnapshot() {
+        if let (place, ok) = transfer.server.takeFileRead() { snapshotRead(for: .server(place: place), ok: ok) }
         var whole = core.membership.acceptors
         for member in core.membership.otherAcceptors where transfer.server.isActive {
             if !isHeard(member, within: hearingNanoseconds) || core.status(of: member).pointee.flags.contains(.stranded)
@@ -154,8 +161,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     // MARK: What arrives
 
     mutating func takeSnapshotMessage(_ kind: DatagramKind, from: ReplicaID, _ body: UnsafeRawBufferPointer) {
-        // A state that a majority has outvoted must not spread ◆.
-        guard kind == .snapshotOffer || !states.comparison.verdict.differs else { return }
+        // A state that a majority has outvoted must not spread, nor one that may come from a damaged file ◆.
+        guard kind == .snapshotOffer || !states.comparison.verdict.differs && !files.isDamaged else { return }
         switch kind {
         case .snapshotRequest: if let request = SnapshotRequest.decode(body) { serve(request, to: from) }
         case .snapshotPull:
@@ -180,8 +187,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
     private mutating func serve(_ request: SnapshotRequest, to member: ReplicaID) {
         transfer.server.noteRequest(now: now)
-        // One that is nearly written lasts longer than one that the next will soon replace.
-        guard !core.snapshot.isLost, !(snapshots.inFlight != nil && snapshots.isLogSmall(log)),
+        // One that is nearly written lasts longer than one that the next will soon replace. But the files of an old one stay useful.
+        guard !core.snapshot.isLost, !(snapshots.inFlight != nil && snapshots.isLogSmall(log) && files.bytes == 0),
             !transfer.server.offer(
                 above: request.above, to: member, founders: settings.core.members, log: log, network: &network)
         else { return }
@@ -229,6 +236,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// The replica has ended: memory whose reads are over may be freed.
     mutating func endReads() {
         feeds.keeper?.close()
+        files.close()
+        if let (place, _) = transfer.server.takeFileRead() { transfer.server.forgetRead(place: place) }
         while let event = log.next() {
             switch event {
             case .read(.scrubber, _), .snapshotRead(.scrubber, _): scrubber.forgetRead()

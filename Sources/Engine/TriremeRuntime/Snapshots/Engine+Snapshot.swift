@@ -35,7 +35,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         retention.carryForward(batches: &batches, core: &core, log: &log, tally: &tally)
         writeSnapshot()
         snapshots.followSize(core: &core, store: batches.store, log: log)
-        guard mayBeginSnapshot, !transfer.fetcher.isActive else { return }
+        // A new snapshot would link a damaged file again.
+        guard mayBeginSnapshot, !transfer.fetcher.isActive, !files.isDamaged else { return }
         if !snapshots.isWanted, rounds.isByClock || logRunsShort {
             let demand = snapshotDemand
             let hasSomethingToTake = snapshots.review(demand, now: now, core: core, store: batches.store, log: log)
@@ -88,6 +89,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// The superblock names the snapshot: the promise is carried forward, then segments before everything that is not
     /// covered may go (◆). A segment that holds an uncovered batch, vote or decision stays until room runs short.
     mutating func snapshotBecameDurable(_ slot: UInt64) {
+        files.noteDurable(log.currentSnapshot, isFetched: snapshots.inFlight == nil)
         guard let cut = snapshots.becameDurable(slot: slot) else {
             if transfer.fetcher.phase == .naming, transfer.fetcher.file.name.slot == slot { install() }
             return

@@ -59,8 +59,15 @@ struct SnapshotFetcher: ~Copyable {
 
     private var restorer: SnapshotRestorer
 
-    init(settings: EngineSettings, blockBytes: Int) {
+    private var manifestReader: ManifestReader = ManifestReader(level: 0)
+    /// `nil` where this replica's state is in memory.
+    private let files: FileFetcher?
+    /// Why the snapshot cannot be taken: the disk is full, or the replica has to end.
+    private var obstacle: StorageError?
+
+    init(settings: EngineSettings, blockBytes: Int, files: SnapshotFiles? = nil) {
         self.settings = settings
+        self.files = files.map(FileFetcher.init)
         restorer = SnapshotRestorer(settings, blockBytes: blockBytes)
         pieces = PieceMap(blockBytes: blockBytes)
         disk = DiskShare(settings, blockBytes: blockBytes)
@@ -80,6 +87,46 @@ struct SnapshotFetcher: ~Copyable {
     var bytesLeft: UInt64 {
         let length = file.description.lengthBytes
         return 1 + length - min(length, doneBytes - doneAtBegin) + (phase == .restoring ? 0 : length / 4)
+            + (activeFiles?.missingBytes ?? 0)
+    }
+    mutating func takeObstacle() -> StorageError? { obstacle.take() }
+
+    // MARK: Where blocks go
+
+    /// Set once the payload is here, if the snapshot has files.
+    private var activeFiles: FileFetcher? { files?.manifest == nil ? nil : files }
+    private var blocks: SnapshotBlocks { SnapshotBlocks(payload: file, manifest: files?.manifest) }
+    private func nextBlock<Device: StorageDevice & ~Copyable>(_ log: borrowing Log<Device>) -> UInt64 {
+        activeFiles.map { file.blocks + $0.wanted.lowerBound } ?? log.snapshotBlocks.taken
+    }
+    /// The blocks from the next one up to this one are all missing.
+    private var endOfWanted: UInt64 { file.blocks + (activeFiles?.wanted.upperBound ?? 0) }
+    /// Of the next block; `nil` while it waits for the disk.
+    private func memory<Device: StorageDevice & ~Copyable>(_ log: borrowing Log<Device>)
+        -> UnsafeMutableRawBufferPointer?
+    {
+        if let activeFiles { activeFiles.memory } else { log.snapshotBlock }
+    }
+    private func blockCounts<Device: StorageDevice & ~Copyable>(_ log: borrowing Log<Device>) -> (
+        taken: UInt64, durable: UInt64
+    ) {
+        (
+            log.snapshotBlocks.taken + (files?.counts.taken ?? 0),
+            log.snapshotBlocks.durable + (files?.counts.written ?? 0)
+        )
+    }
+    /// Returns false for a block that is not whole, or not the next one.
+    private mutating func takeBlock<Device: StorageDevice & ~Copyable>(isStored: Bool, _ log: inout Log<Device>) -> Bool
+    {
+        if let activeFiles { return activeFiles.takeBlock() }
+        let block = log.snapshotBlocks.taken
+        let bytes = file.contentBytes(block)
+        guard let memory = log.snapshotBlock,
+            isStored ? log.keepSnapshotBlock(contentBytes: bytes) : log.takeSnapshotBlock(contentBytes: bytes)
+        else { return false }
+        let content = UnsafeRawBufferPointer(rebasing: memory[SnapshotBlock.headerBytes...].prefix(bytes))
+        do { _ = try manifestReader.take(content, isLast: block + 1 == file.blocks) } catch { obstacle = error }
+        return true
     }
 
     private func isNeeded(_ core: borrowing ReplicaCore) -> Bool { core.isStranded || copyAbove != nil }
@@ -132,7 +179,8 @@ struct SnapshotFetcher: ~Copyable {
         case .idle: since.map { $0 + Self.patienceNanoseconds } ?? .max
         case .asking: dueAt
         case .resuming: isReading ? .max : max(now, dueAt)
-        case .pulling: log.snapshotBlock == nil ? .max : asked.isEmpty ? resumeAt : dueAt
+        case .pulling where memory(log) == nil: activeFiles == nil ? .max : now + SnapshotFiles.pollNanoseconds
+        case .pulling: asked.isEmpty ? resumeAt : dueAt
         case .naming: .max
         case .restoring: restorer.nextDue(now: now)
         }
@@ -145,6 +193,7 @@ struct SnapshotFetcher: ~Copyable {
             since = nil
             replaced = 0
             pace = DonorPace()
+            files?.renewPatience()
             return
         }
         let stranded = since ?? now
@@ -181,6 +230,7 @@ struct SnapshotFetcher: ~Copyable {
     /// What is in the file stays there; the next attempt looks at it.
     private mutating func end<Device: StorageDevice & ~Copyable>(_ log: inout Log<Device>) {
         if isActive, log.isWritingSnapshot { log.abandonSnapshot() }
+        files?.end()
         phase = .idle
     }
     /// The disk has no room for the snapshot: another attempt follows a while later.
@@ -209,7 +259,8 @@ struct SnapshotFetcher: ~Copyable {
             dueAt = now + DonorSearch.askNanoseconds / 20
             return
         }
-        let others = core.membership.others.intersection(donors ?? core.membership.all)
+        var others = core.membership.others.intersection(donors ?? core.membership.all)
+        if let kept = files?.keptDonor(now: now), others.contains(kept) { others = MemberSet(only: kept) }
         guard !others.isEmpty else {
             dueAt = now + DonorSearch.askNanoseconds
             return
@@ -261,7 +312,7 @@ struct SnapshotFetcher: ~Copyable {
                 file: log.writtenSnapshot.description.file, slot: offer.name.slot, cut: offer.cut,
                 lengthBytes: offer.lengthBytes, checksum: offer.checksum),
             name: offer.name, blockBytes: Int(offer.blockBytes), digest: offer.digest)
-        file.members = offer.members
+        (file.members, manifestReader) = (offer.members, ManifestReader(level: offer.cut.versions.level))
         (askedThrough, window) = (0, PullWindow())
         early.removeAll()
         pieces.clear()
@@ -282,7 +333,9 @@ struct SnapshotFetcher: ~Copyable {
         replaced += 1
         // Each new offer begins the count of attempts again. So a donor whose pieces never arrive would be asked for ever.
         if !pace.hasGiven, attempts > 0 { search.shun(donor) }
-        if replaced == Self.replacedUntilNotice {
+        if attempts == 0 { files?.renewPatience() }
+        // The files that have come stay, so each round is shorter than the last.
+        if replaced == Self.replacedUntilNotice * (files == nil ? 1 : 10) {
             notices.add(
                 "catch-up: \(replaced) snapshots were replaced by newer ones, the last at member \(donor), before they were here; "
                     + "the load is more than this replica's link or disk carries, or the logs are too small: lower the load, or raise "
@@ -322,7 +375,7 @@ struct SnapshotFetcher: ~Copyable {
     }
     private mutating func took<Device: StorageDevice & ~Copyable>(ok: Bool, _ now: UInt64, _ log: inout Log<Device>) {
         let block = log.snapshotBlocks.taken
-        guard !ok || !log.keepSnapshotBlock(contentBytes: file.contentBytes(block)) else {
+        guard !ok || !takeBlock(isStored: true, &log) else {
             doneBytes += UInt64(file.bytes(block))
             dueAt = now + pause(after: now - readAt, logEnd: log.endOffset, now)
             return
@@ -331,7 +384,7 @@ struct SnapshotFetcher: ~Copyable {
         dueAt = now
         resumeAt = now
         times = BlockTimes()
-        _ = times.note(log.snapshotBlocks, now: now)
+        _ = times.note(blockCounts(log), now: now)
     }
 
     private mutating func pause(after nanoseconds: UInt64, logEnd: UInt64, _ now: UInt64) -> UInt64 {
@@ -343,15 +396,23 @@ struct SnapshotFetcher: ~Copyable {
     private mutating func pull<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
         _ now: UInt64, _ core: inout ReplicaCore, _ log: inout Log<Device>, _ network: inout Wire
     ) {
-        if let took = times.note(log.snapshotBlocks, now: now), !log.isIdle {
+        if let activeFiles {
+            do {
+                guard try !activeFiles.isWhole() else { return finish(now, &core, &log) }
+            } catch {
+                obstacle = error
+                return refused(now: now, log: &log)
+            }
+        }
+        if let took = times.note(blockCounts(log), now: now), !log.isIdle {
             resumeAt = max(now, resumeAt) + pause(after: took, logEnd: log.endOffset, now)
         }
-        while log.snapshotBlock != nil, let (piece, bytes) = early.take(through: log.snapshotBlocks.taken) {
+        while memory(log) != nil, let (piece, bytes) = early.take(through: nextBlock(log)) {
             _ = receive(piece, bytes, now: now, core: &core, log: &log)
             guard phase == .pulling else { return }
         }
         // The receiver's disk sets the pace where it is the slowest, and has its pauses.
-        guard log.snapshotBlock != nil, !asked.isEmpty || now >= resumeAt else { return }
+        guard memory(log) != nil, !asked.isEmpty || now >= resumeAt else { return }
         if pieces.firstMissing(in: asked) != nil {
             // On a slow link a piece takes longer than the timeout, and each repair of a packet takes a round trip.
             if let packets = network.packets {
@@ -374,8 +435,8 @@ struct SnapshotFetcher: ~Copyable {
         } else if pace.hasGiven {
             window.noteWhole()
         }
-        let block = log.snapshotBlocks.taken
-        let total = file.bytes(block)
+        let (block, blocks) = (nextBlock(log), blocks)
+        let total = blocks.bytes(block)
         guard let first = pieces.firstMissing(in: 0..<total) else { return }
         let wanted = window.nextBytes(
             pieceBytes: pieceBytes, linkBytesPerSecond: settings.catchUpLinkBytesPerSecond,
@@ -385,11 +446,11 @@ struct SnapshotFetcher: ~Copyable {
         var bytes = asked.count
         askedThrough = block
         if core.versions.level >= Versions.learnerLevel, window.isWide, asked.upperBound == total {
-            while askedThrough + 1 < file.blocks, bytes + file.bytes(askedThrough + 1) <= wanted,
+            while askedThrough + 1 < endOfWanted, bytes + blocks.bytes(askedThrough + 1) <= wanted,
                 !early.holds(block: askedThrough + 1)
             {
                 askedThrough += 1
-                bytes += file.bytes(askedThrough)
+                bytes += blocks.bytes(askedThrough)
             }
         }
         let pull = SnapshotPull(name: file.name, block: block, offset: UInt32(first), bytes: UInt32(bytes))
@@ -405,13 +466,10 @@ struct SnapshotFetcher: ~Copyable {
         _ piece: SnapshotPiece, _ bytes: UnsafeRawBufferPointer, now: UInt64, core: inout ReplicaCore,
         log: inout Log<Device>
     ) -> Bool {
-        guard phase == .pulling, piece.tag == file.name.tag, piece.block >= log.snapshotBlocks.taken,
-            piece.block < file.blocks
+        guard phase == .pulling, piece.tag == file.name.tag, piece.block >= nextBlock(log), piece.block < endOfWanted
         else { return false }
-        guard piece.block == log.snapshotBlocks.taken, let block = log.snapshotBlock else {
-            return early.keep(piece, bytes)
-        }
-        let total = file.bytes(piece.block)
+        guard piece.block == nextBlock(log), let block = memory(log) else { return early.keep(piece, bytes) }
+        let total = blocks.bytes(piece.block)
         let place = Int(piece.offset)..<Int(piece.offset) + bytes.count
         guard pieces.mark(place, of: total) else { return false }
         UnsafeMutableRawBufferPointer(rebasing: block[place]).copyMemory(from: bytes)
@@ -425,13 +483,14 @@ struct SnapshotFetcher: ~Copyable {
         }
         guard pieces.firstMissing(in: 0..<total) == nil else { return true }
         pieces.clear()
-        asked = 0..<(piece.block < askedThrough ? file.bytes(piece.block + 1) : 0)
+        asked = 0..<(piece.block < askedThrough ? blocks.bytes(piece.block + 1) : 0)
         // Each block is verified before it goes to the disk.
-        if !log.takeSnapshotBlock(contentBytes: file.contentBytes(piece.block)) {
+        if !takeBlock(isStored: false, &log) {
             askAnother(now, &core, &log)
-        } else if log.snapshotBlocks.taken == file.blocks {
+        } else if piece.block + 1 == file.blocks {
             finish(now, &core, &log)
-        } else if core.membership.all.count > 2, pace.endBlock() {
+        } else if core.membership.all.count > 2, files?.donor == nil, pace.endBlock() {
+            // Another donor has other files, so one whose files have begun to come is not left for being slow.
             askAnother(now, &core, &log)
         }
         return true
@@ -446,9 +505,31 @@ struct SnapshotFetcher: ~Copyable {
             foreignSlot = file.name.slot
             return askAnother(now, &core, &log)
         }
+        guard obstacle == nil else { return end(&log) }
+        if let manifest = manifestReader.manifest, activeFiles == nil { return beginFiles(manifest, now, &log) }
+        files?.finish()
         phase = .naming
         log.note(isCopy: !settings.core.isWitness)
         log.finishSnapshot(digest: file.digest, members: file.members)
+    }
+
+    private mutating func beginFiles<Device: StorageDevice & ~Copyable>(
+        _ manifest: FileManifest, _ now: UInt64, _ log: inout Log<Device>
+    ) {
+        guard let files, manifest.blockBytes == file.blockBytes else {
+            obstacle = StorageError(
+                .stateMachine,
+                "the snapshot of member \(donor) has files, and this replica keeps none: run the same program as that member, and not as a witness"
+            )
+            return end(&log)
+        }
+        if isOptional, manifest.bytes > shortcut.wish?.bytes ?? 0 {
+            shortcut.decline(bytes: manifest.bytes)
+            return end(&log)
+        }
+        files.begin(manifest, from: donor)
+        (phase, asked, times) = (.pulling, 0..<0, BlockTimes())
+        _ = times.note(blockCounts(log), now: now)
     }
 
     // MARK: For others
@@ -478,10 +559,11 @@ struct SnapshotFetcher: ~Copyable {
     /// Bytes of the snapshot that are here, and its length; 0 of 0 while none is fetched.
     func progress<Device: StorageDevice & ~Copyable>(_ log: borrowing Log<Device>) -> (UInt64, UInt64) {
         guard isActive else { return (0, 0) }
-        let total = file.description.lengthBytes
+        let total = file.description.lengthBytes + (manifestReader.manifest?.bytes ?? 0)
         guard phase == .pulling || phase == .resuming else { return (total, total) }
         // A block takes many seconds on a slow link.
         let ofNextBlock = UInt64(pieces.firstMissing(in: 0..<file.blockBytes) ?? 0)
-        return (min(total, log.snapshotBlocks.taken * UInt64(file.blockBytes) + ofNextBlock), total)
+        let whole = activeFiles.map { total - $0.missingBytes } ?? log.snapshotBlocks.taken * UInt64(file.blockBytes)
+        return (min(total, whole + ofNextBlock), total)
     }
 }

@@ -22,6 +22,8 @@ struct SnapshotRestorer: ~Copyable {
     private var isReading: Bool = false
     /// Whether the state machine has all of it. Another thread may still compute its digest.
     private var isChecking: Bool = false
+    /// Whether another thread works on the last piece.
+    private var isWaiting: Bool = false
 
     init(_ settings: EngineSettings, blockBytes: Int) {
         (check, self.blockBytes) = (RestoreCheck(acceptsLoss: settings.acceptsLossyRestore), blockBytes)
@@ -38,12 +40,14 @@ struct SnapshotRestorer: ~Copyable {
     }
 
     func nextDue(now: UInt64) -> UInt64 {
-        isChecking ? now + Rounds.everyNanoseconds : loaded.isEmpty && isReading ? .max : now
+        isChecking || isWaiting ? now + Rounds.everyNanoseconds : loaded.isEmpty && isReading ? .max : now
     }
 
     mutating func turn<Device: StorageDevice & ~Copyable>(
         _ file: SnapshotFile, into application: any Application, log: inout Log<Device>
     ) throws(EngineFailure) -> Step {
+        try Self.call(for: file) { isWaiting = try application.isRestoringBeside(waits: false) }
+        guard !isWaiting else { return .fed(bytes: 0) }
         guard !isChecking else { return try finish(file, application) }
         if !isReading, loaded.count < Self.places, loaded.upperBound < file.blocks {
             isReading = true
@@ -52,9 +56,12 @@ struct SnapshotRestorer: ~Copyable {
         guard !loaded.isEmpty || file.blocks == 0 else { return .fed(bytes: 0) }
         let piece = takePiece(of: file)
         let isLast = loaded.lowerBound == file.blocks
-        try Self.call(for: file) { try application.restore(piece, isLast: isLast) }
+        try Self.call(for: file) {
+            try application.restore(piece, isLast: isLast)
+            isWaiting = try application.isRestoringBeside(waits: false)
+        }
         isChecking = isLast
-        return isLast ? try finish(file, application) : .fed(bytes: piece.count)
+        return isLast && !isWaiting ? try finish(file, application) : .fed(bytes: piece.count)
     }
 
     mutating func readEnded<Device: StorageDevice & ~Copyable>(

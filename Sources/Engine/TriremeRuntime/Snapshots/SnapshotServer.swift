@@ -62,9 +62,12 @@ struct SnapshotServer: ~Copyable {
     private var sharedUntil: UInt64 = 0
     private let memory: UnsafeMutableRawPointer
     private let blockBytes: Int
+    private let files: SnapshotFiles?
+    /// The block of a state's file that another thread reads.
+    private var fileRead: (place: Int, job: FileJob<Void>)?
 
-    init(settings: EngineSettings, blockBytes: Int) {
-        self.settings = settings
+    init(settings: EngineSettings, blockBytes: Int, files: SnapshotFiles? = nil) {
+        (self.settings, self.files) = (settings, files)
         self.blockBytes = blockBytes
         // Loopback has no receipts to show what is free. Its pace only has to keep the receiver's socket from overflowing.
         share = LinkShare(settings, burstBytes: 256 << 10, leastPercent: settings.isOnLoopback ? 50 : 0)
@@ -128,7 +131,10 @@ struct SnapshotServer: ~Copyable {
         network: inout Wire
     ) {
         if now > servedAt + Self.restNanoseconds { outlived = 0 }
-        guard let file = log.snapshot(named: pull.name) else {
+        // The files of the former snapshot go sooner than the rest of it.
+        guard let file = snapshot(named: pull.name, log),
+            pull.block < file.blocks || pull.name == log.currentSnapshot?.name
+        else {
             outlived += 1
             // A newer one has replaced it: the member goes over to that.
             if mayOffer { _ = offer(above: 0, to: member, founders: founders, log: log, network: &network) }
@@ -166,6 +172,7 @@ struct SnapshotServer: ~Copyable {
         counters: inout EngineCounters
     ) {
         dueAt = .max
+        defer { if fileRead != nil { dueAt = min(dueAt, now + SnapshotFiles.pollNanoseconds) } }
         // On a slow link the pieces of one pull may wait in the transport for many seconds, and the next pull comes only after them.
         if served != nil, blocks.contains(where: { $0.sends > 0 }) { servedAt = now }
         guard active > 0 else { return }
@@ -173,7 +180,7 @@ struct SnapshotServer: ~Copyable {
         if isUrgent || (network.packets != nil && log.isIdle) { resumeAt = now }
         for member in members where jobs[member.index].isActive {
             let job = jobs[member.index]
-            guard let file = log.snapshot(named: job.name) else {
+            guard let file = snapshot(named: job.name, log), job.block < file.blocks else {
                 end(member.index)
                 continue
             }
@@ -190,7 +197,7 @@ struct SnapshotServer: ~Copyable {
         }
     }
     private mutating func load<Device: StorageDevice & ~Copyable>(
-        _ block: UInt64, of file: SnapshotFile, sparing inUse: Int? = nil, _ now: UInt64, _ log: inout Log<Device>
+        _ block: UInt64, of file: SnapshotBlocks, sparing inUse: Int? = nil, _ now: UInt64, _ log: inout Log<Device>
     ) {
         guard !isReading, let i = victim(sparing: inUse) else { return }
         guard now >= resumeAt else {
@@ -199,11 +206,15 @@ struct SnapshotServer: ~Copyable {
         }
         readAt = now
         blocksLeft = file.blocks - min(file.blocks, block)
-        blocks[i] = Block(name: file.name, number: block, isReading: true, usedAt: now)
-        log.readSnapshotBlock(block, of: file, into: base(i), for: .server(place: i))
+        blocks[i] = Block(name: file.payload.name, number: block, isReading: true, usedAt: now)
+        if let files, let ofFile = file.fileBlock(block) {
+            fileRead = (i, files.read(ofFile, into: base(i)))
+        } else {
+            log.readSnapshotBlock(block, of: file.payload, into: base(i), for: .server(place: i))
+        }
     }
     private mutating func send<Wire: Network & ~Copyable>(
-        _ member: Int, from i: Int, of file: SnapshotFile, _ now: UInt64, _ network: inout Wire,
+        _ member: Int, from i: Int, of file: SnapshotBlocks, _ now: UInt64, _ network: inout Wire,
         _ counters: inout EngineCounters
     ) {
         blocks[i].usedAt = now
@@ -257,23 +268,32 @@ struct SnapshotServer: ~Copyable {
                 disk.pause(after: took, logEnd: log.endOffset, outlived: outlived, now: now),
                 longestPause(took, untilReplaced: left))
         blocks[i].isReading = false
-        let file = block.name.flatMap { log.snapshot(named: $0) }
-        if let file, ok, log.content(ofBlock: block.number, of: file, in: base(i)) != nil { return nil }
+        let file = block.name.flatMap { snapshot(named: $0, log) }?.payload
+        // The thread that reads a block of a state's file checks it, and reports its damage.
+        let isOfFile = block.number >= file?.blocks ?? 0
+        if let file, ok, isOfFile || log.content(ofBlock: block.number, of: file, in: base(i)) != nil { return nil }
         blocks[i].name = nil
         for member in members where jobs[member.index].isActive && jobs[member.index].block == block.number {
             end(member.index)
         }
-        return file
+        return isOfFile ? nil : file
+    }
+    /// The read of a block of a state's file, once it is over.
+    mutating func takeFileRead() -> (place: Int, ok: Bool)? {
+        guard let (place, job) = fileRead, let outcome = job.outcome else { return nil }
+        fileRead = nil
+        return (place, (try? outcome.get()) != nil)
     }
     /// The replica ends, and so has a read.
     mutating func forgetRead(place i: Int) { blocks[i].isReading = false }
-}
 
-extension Log where Device: ~Copyable {
     /// The present snapshot or the one before, if that is its name.
-    fileprivate func snapshot(named name: SnapshotName) -> SnapshotFile? {
-        if let current = currentSnapshot, current.name == name { return current }
-        if let former = formerSnapshot, former.name == name { return former }
-        return nil
+    private func snapshot<Device: StorageDevice & ~Copyable>(named name: SnapshotName, _ log: borrowing Log<Device>)
+        -> SnapshotBlocks?
+    {
+        guard let payload = log.currentSnapshot?.name == name ? log.currentSnapshot : log.formerSnapshot,
+            payload.name == name
+        else { return nil }
+        return SnapshotBlocks(payload: payload, manifest: files?.manifest(of: name))
     }
 }

@@ -14,6 +14,7 @@ package struct SnapshotTaker {
 
     private let settings: EngineSettings
     private let application: any Application
+    private let files: SnapshotFiles?
     var pace: LogPace
     private var large: LargeState
     private var hasWideIndexes: Bool = false
@@ -55,7 +56,7 @@ package struct SnapshotTaker {
 
     package init(_ settings: EngineSettings, application: any Application) {
         self.settings = settings
-        self.application = application
+        (self.application, files) = (application, application.snapshotFiles)
         (pace, large) = (LogPace(settings), LargeState(settings))
         (trigger, space) = (SnapshotTrigger(settings), SnapshotSpace(application))
     }
@@ -135,7 +136,7 @@ package struct SnapshotTaker {
     private func expectedBytes<Device: StorageDevice & ~Copyable>(_ log: borrowing Log<Device>) -> UInt64 {
         max(
             log.snapshotDescription?.lengthBytes ?? 0,
-            inFlight == nil ? application.estimatedStateBytes : schedule.takenBytes)
+            inFlight == nil ? application.estimatedStateBytes : schedule.takenBytes) + (files?.bytes ?? 0)
     }
     /// Each round.
     func followSize<Device: StorageDevice & ~Copyable>(
@@ -291,6 +292,9 @@ package struct SnapshotTaker {
                 (bytes, isFinished) = try application.continueSnapshot(into: piece)
             } catch {
                 return fail(error, now: now, core: &core, log: &log, tally: &tally)
+            }
+            if files != nil, bytes > 0, schedule.takenBytes == 0 {
+                pace.writes.tookFiles(nanoseconds: now - schedule.begunAt)
             }
             log.fillSnapshot(bytes)
             schedule.took(bytes)

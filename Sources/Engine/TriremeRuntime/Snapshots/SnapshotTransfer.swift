@@ -7,9 +7,9 @@ struct SnapshotTransfer: ~Copyable {
     var receiver: CatchUpReceiver
     var donor: CatchUpDonor
 
-    init(settings: EngineSettings, blockBytes: Int) {
-        fetcher = SnapshotFetcher(settings: settings, blockBytes: blockBytes)
-        server = SnapshotServer(settings: settings, blockBytes: blockBytes)
+    init(settings: EngineSettings, blockBytes: Int, files: SnapshotFiles?) {
+        fetcher = SnapshotFetcher(settings: settings, blockBytes: blockBytes, files: files)
+        server = SnapshotServer(settings: settings, blockBytes: blockBytes, files: files)
         receiver = CatchUpReceiver(settings)
         donor = CatchUpDonor(settings)
     }

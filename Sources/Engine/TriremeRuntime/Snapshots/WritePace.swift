@@ -9,6 +9,8 @@ public struct WritePace: Sendable {
 
     /// How long a block of the snapshot takes, at the disk or in the state machine; 0: not known yet.
     private var blockNanoseconds: UInt64 = 0
+    /// How long a snapshot waits for the state's files before its first block.
+    private var filesNanoseconds: UInt64 = 0
     /// How long the snapshot has been behind its schedule since its last block, and when that was last looked at.
     private var late: (nanoseconds: UInt64, at: UInt64) = (0, 0)
     /// A batch counts as at least so many bytes, so that the places in the indexes last as long as the log.
@@ -39,6 +41,11 @@ public struct WritePace: Sendable {
         late = (late.nanoseconds + (isLate ? now - late.at : 0), now)
     }
 
+    /// The state's files are saved. One quick snapshot says little about the next, which may have much more to flush.
+    mutating func tookFiles(nanoseconds: UInt64) {
+        (filesNanoseconds, late.nanoseconds) = (max(nanoseconds, filesNanoseconds - filesNanoseconds / 4), 0)
+    }
+
     /// A block of the snapshot is durable; it kept the disk for so long.
     public mutating func tookBlock(nanoseconds: UInt64) {
         let took = max(nanoseconds, exchange(&late.nanoseconds, with: 0))
@@ -66,7 +73,7 @@ public struct WritePace: Sendable {
         now: UInt64, free: UInt64, places: UInt64 = .max, blocksLeft: UInt64, end: UInt64, members: Int
     ) {
         // A block that is overdue will probably take as long again.
-        let milliseconds = (blocksLeft * blockNanoseconds + late.nanoseconds) / 1_000_000
+        let milliseconds = (blocksLeft * blockNanoseconds + max(late.nanoseconds, filesNanoseconds)) / 1_000_000
         let free = min(free, min(places, UInt64(UInt32.max)) * UInt64(Limits.batchBytesMaximum))
         placeBytes = free / max(1, places)
         // A quarter stays for a disk that gets slower meanwhile.
@@ -132,7 +139,8 @@ public struct WritePace: Sendable {
 
     /// What this load appends while a snapshot of so many blocks is written.
     public func bytesDuring(blocks: UInt64) -> UInt64 {
-        UInt64(min(Double(growth) * Double(blocks) * Double(blockNanoseconds) / 1e9, 1e18))
+        let ofBlocks: Double = Double(growth) * Double(blocks) * Double(blockNanoseconds)
+        return UInt64(min((ofBlocks + Double(growth) * Double(filesNanoseconds)) / 1e9, 1e18))
     }
     /// How long this load needs to fill what is free.
     public func nanosecondsUntilFull(free: UInt64) -> UInt64 {

@@ -128,5 +128,6 @@ extension DataDirectory {
             try DirectoryEntries.remove("\(path)/\(name)")
         }
         for name in ["log", "snapshot", FeedFolder.name] { try DirectoryEntries.removeDirectory("\(path)/\(name)") }
+        try DirectoryEntries.removeTree("\(path)/\(StateFolder.name)")
     }
 }

@@ -63,6 +63,13 @@ package enum DirectoryEntries {
         for name in try names(in: path) ?? [] { try remove("\(path)/\(name)") }
         try remove(path)
     }
+    /// Removes a file, or a directory with all that is in it. It follows no link.
+    package static func removeTree(_ path: String) throws(StorageError) {
+        guard unlink(path) != 0, errno != ENOENT else { return }
+        guard errno == EISDIR else { throw failed(path, "cannot be removed") }
+        for name in try names(in: path) ?? [] { try removeTree("\(path)/\(name)") }
+        try remove(path)
+    }
     static func sync(_ path: String) throws(StorageError) {
         let result = trm_directory_sync(path)
         guard result == 0 else { throw StorageError(.io, "directory \(path): fsync failed (\(reason(result)))") }

@@ -16,6 +16,11 @@ public struct BackupDescription: Sendable, Equatable {
     public var digest: UInt64?
     public var partitions: Int
     package var versions: Versions
+    /// Of the state's files; `nil` where it has none.
+    package var fileBytes: UInt64?
+
+    /// Of the whole state.
+    package var totalBytes: UInt64 { lengthBytes + (fileBytes ?? 0) }
 
     /// A clusterID that a new cluster may have. Its first half is drawn.
     public func drawClusterID() -> String { LogIdentity.drawCluster(backupChecksum: checksum) }
@@ -32,7 +37,10 @@ public enum Backup {
         from directory: String, to place: BackupPlace, progress: Progress
     ) throws(StorageError) -> BackupDescription {
         var device = try ReadOnlyDirectory(at: directory)
-        let superblock = try device.readSuperblock().newest
+        let pinned = try PinnedSnapshot(of: &device, at: directory)
+        defer { extendLifetime(pinned) }
+        try pinned.folder.checkIsUnmarked()
+        let superblock = pinned.superblock
         guard let snapshot = superblock.snapshot else {
             throw StorageError(.io, "\(directory) has no snapshot yet: write something, and try again")
         }
@@ -42,14 +50,15 @@ public enum Backup {
         // After the superblock, so that the files have the entries up to its snapshot.
         let feeds = try BackupFeeds(of: directory, owner: superblock.identity, through: snapshot.slot)
         let (header, writer) = (BackupHeader(source, superblock, hasFeeds: feeds != nil), try BackupWriter(place))
-        try copy(header, to: writer, progress: progress) { (offset, into) throws(StorageError) in
+        let manifest = try copy(header, to: writer, progress: progress) { (offset, into) throws(StorageError) in
             try device.readNow(.snapshot(snapshot.file), at: offset, into: into)
         }
         try feeds?.write(to: writer, at: source.end, skipsDamage: false) { () throws(StorageError) in
             try source.reportAll(to: progress)
         }
+        if let manifest { try BackupFiles(manifest, from: .disk(pinned.folder)).copy(to: writer, progress: progress) }
         try writer.finish()
-        return BackupDescription(header)
+        return BackupDescription(header, manifest)
     }
 
     public static func write(
@@ -57,24 +66,25 @@ public enum Backup {
     ) throws(StorageError) -> BackupDescription {
         let header = BackupHeader(owner: snapshot.identity, file: snapshot.file, partitions: snapshot.partitions)
         let writer = try BackupWriter(place)
-        try copy(header, to: writer, progress: progress) { (offset, into) throws(StorageError) in
+        _ = try copy(header, to: writer, progress: progress) { (offset, into) throws(StorageError) in
             snapshot.bytes.read(at: Int(offset), into: into) ? into.count : 0
         }
         try writer.finish()
         return BackupDescription(header)
     }
 
-    /// Shows the payload in checked pieces while `body` returns true. It gets the cluster version that wrote them.
+    /// Shows the payload after its list of files in checked pieces while `body` returns true. It gets the cluster version that wrote them.
     package static func readPayload(of backup: BackupPlace, _ body: (UnsafeRawBufferPointer, _ level: UInt8) -> Bool)
         throws(StorageError)
     {
         let reader = try BackupReader(backup)
         let file = try reader.header().file
+        var files = ManifestReader(level: file.description.cut.versions.level)
         do {
             try file.forEachBlock(damaged: backup.damaged) { (_, into) throws(StorageError) in
                 try reader.read(into: into)
-            } _: { (_, bytes, count) throws(StorageError) in
-                let content = UnsafeRawBufferPointer(rebasing: bytes[SnapshotBlock.headerBytes...].prefix(count))
+            } _: { (block, bytes, _) throws(StorageError) in
+                guard let content = try files.take(block, of: file, in: bytes) else { return }
                 guard body(content, file.description.cut.versions.level) else {
                     throw StorageError(.interrupted, "the reader has all that it needs")
                 }
@@ -88,7 +98,8 @@ public enum Backup {
     ) throws(StorageError) -> BackupDescription {
         let reader = try BackupReader(backup)
         let (header, writer) = (try reader.header(), try place.map(BackupWriter.init))
-        try copy(header, to: writer, damaged: backup.damaged, progress: progress) { (_, into) throws(StorageError) in
+        let manifest = try copy(header, to: writer, damaged: backup.damaged, progress: progress) {
+            (_, into) throws(StorageError) in
             try reader.read(into: into)
         }
         if header.hasFeeds {
@@ -96,22 +107,26 @@ public enum Backup {
                 try header.file.reportAll(to: progress)
             }
         }
+        if let manifest { try BackupFiles(manifest, from: .backup(reader)).copy(to: writer, progress: progress) }
         try writer?.finish()
         try reader.checkEnd()
-        return BackupDescription(header)
+        return BackupDescription(header, manifest)
     }
 
-    /// Copies the header and the snapshot.
+    /// Copies the header and the snapshot. Returns its list of files, if it has one.
     private static func copy(
         _ header: BackupHeader, to writer: BackupWriter?, damaged: ((String) -> StorageError)? = nil,
         progress: Progress,
         read: (UInt64, UnsafeMutableRawBufferPointer) throws(StorageError) -> Int
-    ) throws(StorageError) {
+    ) throws(StorageError) -> FileManifest? {
+        var files = ManifestReader(level: header.file.description.cut.versions.level)
         try writer?.write(header)
         try header.file.forEachBlock(damaged: damaged, read: read) { (block, bytes, _) throws(StorageError) in
             try writer?.write(UnsafeRawBufferPointer(bytes), at: header.file.offset(block))
+            _ = try files.take(block, of: header.file, in: bytes)
             try header.file.report(block, to: progress)
         }
+        return files.manifest
     }
 
     /// Writes a state that lies in no snapshot yet.
@@ -121,10 +136,11 @@ public enum Backup {
     ///   - cut: what the state has executed.
     ///   - digest: of the state.
     ///   - directory: whose feeds' files follow the state, as far as they are undamaged.
+    ///   - disk: has the state's files.
     ///   - piece: puts the next bytes of it into memory. Returns how many, and whether they were the last.
-    public static func write(
+    package static func write(
         to path: String, of superblock: Superblock, slot: UInt64, cut: Cut, digest: UInt64? = nil,
-        feedsOf directory: String? = nil,
+        feedsOf directory: String? = nil, filesOn disk: (any StateDisk)? = nil,
         _ piece: (UnsafeMutableRawBufferPointer) throws(StorageError) -> (bytes: Int, isFinished: Bool)
     ) throws(StorageError) -> BackupDescription {
         let target = try BackupWriter(.file(path))
@@ -134,7 +150,7 @@ public enum Backup {
             file: 0,
             name: SnapshotName(origin: superblock.identity.replica, generation: superblock.generation, slot: slot),
             cut: cut)
-        var isFinished = false
+        var (isFinished, files) = (false, ManifestReader(level: cut.versions.level))
         while !isFinished {
             let bytes: Int
             (bytes, isFinished) = try piece(writer.room!)
@@ -142,16 +158,22 @@ public enum Backup {
             if isFinished { writer.finish(digest: digest) }
             while case .block(_, let offset, let block) = writer.next(options) {
                 try target.write(block, at: offset)
+                _ = try files.take(
+                    writer.begun - 1, of: writer.file, in: UnsafeMutableRawBufferPointer(mutating: block),
+                    isWhole: isFinished)
                 _ = writer.written(block: UInt32(truncatingIfNeeded: writer.begun - 1))
             }
         }
         var feeds: BackupFeeds?
         if let directory { feeds = try BackupFeeds(of: directory, owner: superblock.identity, through: slot) }
         try feeds?.write(to: target, at: writer.file.end, skipsDamage: true) {}
+        if let manifest = files.manifest, let disk {
+            try BackupFiles(manifest, from: .disk(disk)).copy(to: target) { _, _ in true }
+        }
         let header = BackupHeader(writer.file, superblock, hasFeeds: feeds != nil)
         try target.write(header)
         try target.finish()
-        return BackupDescription(header)
+        return BackupDescription(header, files.manifest)
     }
 
     /// Refuses the name of a file that is there.
@@ -198,8 +220,9 @@ public enum Backup {
         let existed = access(path, F_OK) == 0
         try DataDirectory.create(
             at: path, geometry: geometry, isRestoring: true, logDevice: logDevice.map { ($0, identity) })
+        let manifest: FileManifest?
         do throws(StorageError) {
-            try fill(
+            manifest = try fill(
                 path, from: reader, header, identity: identity, geometry: geometry, epoch: epoch, logDevice: logDevice,
                 progress: progress)
         } catch {
@@ -208,14 +231,14 @@ public enum Backup {
             throw error
         }
         try DataDirectory.finishRestoring(path)
-        return BackupDescription(header)
+        return BackupDescription(header, manifest)
     }
 
-    /// Writes the snapshot, and then the superblock that names it.
+    /// Writes the snapshot, and then the superblock that names it. Returns its list of files, if it has one.
     private static func fill(
         _ path: String, from reader: BackupReader, _ header: BackupHeader, identity: LogIdentity, geometry: LogGeometry,
         epoch: UInt32, logDevice: String?, progress: Progress
-    ) throws(StorageError) {
+    ) throws(StorageError) -> FileManifest? {
         var device = RingDevice(
             try DataDirectory(at: path, geometry: geometry, logDevice: logDevice, isRestoring: true))
         // The same at every member: equal names mean equal bytes.
@@ -228,18 +251,23 @@ public enum Backup {
         copy.description.cut.timestamp = source.description.cut.timestamp
         copy.description.cut.versions = source.description.cut.versions
         copy.description.checksum = 0
+        var files = ManifestReader(level: source.description.cut.versions.level)
         try source.forEachBlock(damaged: reader.place.damaged) { (_, into) throws(StorageError) in
             try reader.read(into: into)
         } _: { (block, bytes, contentBytes) throws(StorageError) in
             let sum = SnapshotBlock.seal(bytes.baseAddress!, copy.name, number: block, contentBytes: contentBytes)
             copy.description.checksum = SnapshotBlock.chain(copy.description.checksum, sum)
             try device.writeNow(.snapshot(0), at: source.offset(block), UnsafeRawBufferPointer(bytes))
+            _ = try files.take(block, of: source, in: bytes)
             try source.report(block, to: progress)
         }
         if header.hasFeeds {
             try BackupFeeds.restore(from: reader, to: path, owner: identity) { () throws(StorageError) in
                 try source.reportAll(to: progress)
             }
+        }
+        if let manifest = files.manifest {
+            try BackupFiles(manifest, from: .backup(reader)).restore(to: StateFolder(in: path), progress: progress)
         }
         if reader.place.keys != nil { try reader.checkEnd() }
         try withPage { (page) throws(StorageError) in
@@ -248,6 +276,7 @@ public enum Backup {
         }
         try device.flushNow()
         try Log.format(&device, identity: identity, geometry: geometry, epoch: epoch, snapshot: copy.description)
+        return files.manifest
     }
 
     static func withPage(
@@ -260,12 +289,26 @@ public enum Backup {
 }
 
 extension BackupDescription {
-    fileprivate init(_ header: BackupHeader) {
+    fileprivate init(_ header: BackupHeader, _ manifest: FileManifest? = nil) {
         let snapshot = header.file.description
         self.init(
             slot: snapshot.slot, lengthBytes: snapshot.lengthBytes, checksum: snapshot.checksum, owner: header.owner,
             timestamp: snapshot.cut.timestamp, digest: header.file.digest, partitions: header.partitions,
-            versions: snapshot.cut.versions)
+            versions: snapshot.cut.versions, fileBytes: manifest?.bytes)
+    }
+}
+
+extension ManifestReader {
+    /// Takes a block with its header.
+    ///
+    /// - Parameter isWhole: whether `file` has its last block already.
+    fileprivate mutating func take(
+        _ block: UInt64, of file: SnapshotFile, in pages: UnsafeMutableRawBufferPointer, isWhole: Bool = true
+    )
+        throws(StorageError) -> UnsafeRawBufferPointer?
+    {
+        let content = pages[SnapshotBlock.headerBytes...].prefix(file.contentBytes(block))
+        return try take(UnsafeRawBufferPointer(rebasing: content), isLast: isWhole && block + 1 == file.blocks)
     }
 }
 

@@ -115,7 +115,7 @@ final class BackupDecryptor {
     /// Fills the buffer, unless the file ends first. Returns how many bytes there were.
     typealias Input = (UnsafeMutableRawBufferPointer) throws(StorageError) -> Int
 
-    private let header: EncryptionHeader
+    let header: EncryptionHeader
     private let place: BackupPlace
     private let cipher: any BackupCipher
     private let chunk: UnsafeMutableRawBufferPointer

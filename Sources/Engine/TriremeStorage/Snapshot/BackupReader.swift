@@ -9,11 +9,13 @@ public enum BackupPlace: Sendable, CustomStringConvertible {
     case stream(Int32, name: String)
     /// A file or a stream whose backup is encrypted with these keys.
     indirect case encrypted(BackupPlace, BackupKeys)
+    /// A backup whose state's files are in this folder.
+    indirect case pooled(BackupPlace, String)
 
     public var description: String {
         switch self {
         case .file(let name), .stream(_, let name): name
-        case .encrypted(let place, _): place.description
+        case .encrypted(let place, _), .pooled(let place, _): place.description
         }
     }
 
@@ -22,11 +24,25 @@ public enum BackupPlace: Sendable, CustomStringConvertible {
         switch self {
         case .file: nil
         case .stream(let descriptor, _): descriptor
-        case .encrypted(let place, _): place.stream
+        case .encrypted(let place, _), .pooled(let place, _): place.stream
         }
     }
 
-    var keys: BackupKeys? { if case .encrypted(_, let keys) = self { keys } else { nil } }
+    var keys: BackupKeys? {
+        switch self {
+        case .file, .stream: nil
+        case .encrypted(_, let keys): keys
+        case .pooled(let place, _): place.keys
+        }
+    }
+    var pool: String? {
+        switch self {
+        case .file, .stream: nil
+        case .encrypted(let place, _): place.pool
+        case .pooled(_, let folder): folder
+        }
+    }
+    package func pooled(in folder: String?) -> BackupPlace { folder.map { .pooled(self, $0) } ?? self }
 
     func damaged(_ what: String) -> StorageError {
         StorageError(.damaged, "\(self) is a damaged backup: \(what); take another copy of it, or another backup")
@@ -123,6 +139,14 @@ final class BackupReader {
             got += count
         }
         return got
+    }
+
+    /// Of the secret with which it is encrypted.
+    var fingerprint: String? { decryptor?.header.fingerprint }
+    /// For a file of a pool, which is encrypted if its backup is.
+    func beginDecrypting() throws(StorageError) {
+        guard place.keys != nil else { return }
+        decryptor = try BackupDecryptor(EncryptionHeader(read(count: EncryptionHeader.byteCount), of: place), of: place)
     }
 
     func header() throws(StorageError) -> BackupHeader {

@@ -4,7 +4,7 @@ import Glibc
 
 package final class BackupWriter {
     private static let partialPrefix = ".trireme-partial-"
-    private let place: BackupPlace
+    let place: BackupPlace
     private let directory: String
     private var descriptor: Int32 = -1
     /// The file's name meanwhile, on a file system that has no unnamed files.
@@ -12,17 +12,15 @@ package final class BackupWriter {
     private let encryptor: BackupEncryptor?
     /// Bytes of an encrypted backup that are written.
     private var encryptedBytes: UInt64 = 0
+    /// The offset after the last byte of the plain backup.
+    private var end: UInt64 = 0
     /// The bytes in the page cache whose write has not begun.
     private var cachedBytes: Int = 0
 
     /// Writes a new file with these bytes, for a backup that has a format of its own.
     package static func write(_ parts: [[UInt8]], to path: String) throws(StorageError) {
         let writer = try BackupWriter(.file(path))
-        var offset: UInt64 = 0
-        for part in parts {
-            try part.span.withUnsafeBytes { (bytes) throws(StorageError) in try writer.write(bytes, at: offset) }
-            offset += UInt64(part.count)
-        }
+        for part in parts { try writer.append(part) }
         try writer.finish()
     }
 
@@ -70,8 +68,13 @@ package final class BackupWriter {
     }
     /// A stream and an encrypted backup take the bytes in the order of their offsets.
     func write(_ bytes: UnsafeRawBufferPointer, at offset: UInt64) throws(StorageError) {
+        end = max(end, offset + UInt64(bytes.count))
         guard let encryptor else { return try store(bytes, at: offset) }
         try encryptor.write(bytes, at: offset, to: appendEncrypted)
+    }
+    func append(_ bytes: UnsafeRawBufferPointer) throws(StorageError) { try write(bytes, at: end) }
+    func append(_ bytes: [UInt8]) throws(StorageError) {
+        try bytes.span.bytes.withUnsafeBytes { (bytes) throws(StorageError) in try append(bytes) }
     }
     private func appendEncrypted(_ bytes: UnsafeRawBufferPointer) throws(StorageError) {
         try store(bytes, at: encryptedBytes)

@@ -23,19 +23,24 @@ struct LogVerify: ParsableCommand {
         // A running replica recycles segments and rewrites the superblock under our eyes: then once more.
         for _ in 0..<3 where isInUse && !result.isWhole { (result, superblock, layout, isInUse) = try look() }
         let feeds = try superblock.damagedFeedFiles(in: target.directory)
+        let files = try StateFolder.damage(in: target.directory)
         if target.json {
-            Terminal.say(json(result, superblock, layout, isInUse, feeds).text)
+            Terminal.say(json(result, superblock, layout, isInUse, feeds, files).text)
         } else {
             var lines = lines(result, superblock, layout, isInUse)
-            lines.insert(contentsOf: feeds.map { "DAMAGED \($0)" }, at: lines.count - 1)
+            lines.insert(contentsOf: (feeds + files).map { "DAMAGED \($0)" }, at: lines.count - 1)
             if result.isWhole, !feeds.isEmpty {
                 lines[lines.count - 1] =
                     "damaged: kept events; a start goes on, and copies them from other members when they are read"
             }
+            if result.isWhole, !files.isEmpty {
+                lines[lines.count - 1] =
+                    "damaged: the state's files; create the empty file \(target.directory)/state/damaged, and the next start fetches another member's snapshot"
+            }
             lines.forEach(Terminal.say)
         }
         if case .refuses = result.verdict { throw ExitCode(2) }
-        if !result.isWhole || !feeds.isEmpty { throw ExitCode(1) }
+        if !result.isWhole || !(feeds + files).isEmpty { throw ExitCode(1) }
     }
     private func look() throws -> (LogVerification, Superblock, DeviceLayout?, isInUse: Bool) {
         try target.look("verify") { inspection in
@@ -121,7 +126,8 @@ struct LogVerify: ParsableCommand {
     }
 
     private func json(
-        _ result: LogVerification, _ superblock: Superblock, _ layout: DeviceLayout?, _ isInUse: Bool, _ feeds: [String]
+        _ result: LogVerification, _ superblock: Superblock, _ layout: DeviceLayout?, _ isInUse: Bool,
+        _ feeds: [String], _ files: [String]
     )
         -> JSON
     {
@@ -140,7 +146,9 @@ struct LogVerify: ParsableCommand {
             }
         return .members([
             "schema": "trireme-log-verify/1", "log": LogText.json(target.directory, superblock, isInUse: isInUse),
-            "isWhole": .bool(result.isWhole && feeds.isEmpty), "damagedFeedFiles": .array(feeds.map(JSON.string)),
+            "isWhole": .bool(result.isWhole && (feeds + files).isEmpty),
+            "damagedFeedFiles": .array(feeds.map(JSON.string)),
+            "damagedStateFiles": .array(files.map(JSON.string)),
             "records": .unsigned(result.statistics.total.records),
             "bytes": .unsigned(result.statistics.total.bytes), "durableMark": .unsigned(result.durableMark),
             "end": result.end.map {

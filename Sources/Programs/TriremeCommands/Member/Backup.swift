@@ -16,8 +16,8 @@ struct BackupCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "backup", abstract: "Write one consistent state of a running cluster to a file.",
         usage:
-            "trireme backup <file> (--data <dir> | --at <host:port> --user <name>) [--shard <n>] [--allow-stale] [--key <file>]\n"
-            + "trireme backup verify <file> [--data <dir>] [--key <file>]\ntrireme backup collect <dir> --config <file> [--key <file>]",
+            "trireme backup <file> (--data <dir> | --at <host:port> --user <name>) [--shard <n>] [--allow-stale] [--key <file>] [--pool <dir>]\n"
+            + "trireme backup verify <file> [--data <dir>] [--key <file>] [--pool <dir>]\ntrireme backup collect <dir> --config <file> [--key <file>]",
         discussion: """
             Asks a running replica for a snapshot, and copies it with its checksums. It holds every command that was acknowledged before. The \
             cluster goes on meanwhile. trireme restore founds a new cluster with the file, and trireme backup verify checks it: \
@@ -35,6 +35,11 @@ struct BackupCommand: ParsableCommand {
     var allowStale = false
     @Option(help: ArgumentHelp("Encrypt the backup with this key file, or verify an encrypted one.", valueName: "file"))
     var key: String?
+    @Option(
+        help: ArgumentHelp(
+            "For a state with files: a folder that several backups share. Only new files are added to it.",
+            valueName: "dir"))
+    var pool: String?
     @OptionGroup var shard: ShardOption
     @Flag(help: "Write only the registers of a cluster with shards, for collect.")
     var registers: Bool = false
@@ -47,6 +52,10 @@ struct BackupCommand: ParsableCommand {
     private var verb: String? { words.count == 2 && ["verify", "collect"].contains(words[0]) ? words[0] : nil }
 
     func validate() throws {
+        guard verb != "verify" || pool == nil || data == nil else {
+            throw ValidationError(
+                "a replica cannot load a state with files: verify a backup with a pool without --data")
+        }
         let replicas = [data, remote.at].count { $0 != nil }
         guard verb != "verify" || remote.at == nil && (data == nil || words[1] != "-") else {
             throw ValidationError(
@@ -79,7 +88,7 @@ struct BackupCommand: ParsableCommand {
                 try write()
             } else if BackupSet.isDirectory(words[1]) {
                 let set = try BackupSet(in: words[1])
-                try set.verify(in: words[1], key: key)
+                try set.verify(in: words[1], key: key, pool: pool)
                 let fault = try prove(set)
                 try load(set.shards.map { "\(words[1])/shard-\($0.shard)" })
                 describe(set, fault: fault)
@@ -104,7 +113,7 @@ struct BackupCommand: ParsableCommand {
         }
         let registers = try RegisterBackup(in: words[1], keyFile: key).read()
         let set = try BackupSet(of: cluster, registers: registers?.checksum) {
-            try BackupSet.check(shard: $0.id, in: words[1], key: key)
+            try BackupSet.check(shard: $0.id, in: words[1], key: key, pool: pool)
         }
         _ = try set.readRegisters(in: words[1], key: key)
         let fault = try prove(set)
@@ -157,14 +166,14 @@ struct BackupCommand: ParsableCommand {
 
     private func verify() throws {
         var progress = ByteProgress()
-        let place = try BackupPlace(reading: words[1]).encrypted(withKeyFile: key)
+        let place = try BackupPlace(reading: words[1]).encrypted(withKeyFile: key).pooled(in: pool)
         let found = try Backup.check(place) { progress.tell("reading", $0, of: $1) }
         try load([words[1]])
         Terminal.say("\(place) is whole")
         let rows = [
             ("cluster", found.owner.cluster), ("slot", "\(found.slot)"),
             ("time", utcText(microseconds: found.timestamp)), ("digest", found.digest.map(Format.hex) ?? "none"),
-            ("partitions", "\(found.partitions)"), ("bytes", Format.grouped(found.lengthBytes)),
+            ("partitions", "\(found.partitions)"), ("bytes", Format.grouped(found.totalBytes)),
         ]
         for (name, value) in rows { Terminal.say(name + String(repeating: " ", count: 12 - name.count) + value) }
     }
@@ -176,7 +185,7 @@ struct BackupCommand: ParsableCommand {
         }
         if !isStream { try Backup.checkNew(words[0]) }
         let target: BackupPlace = isStream ? .stream(STDOUT_FILENO, name: "standard output") : .file(words[0])
-        let place = try target.encrypted(withKeyFile: key)
+        let place = try target.encrypted(withKeyFile: key).pooled(in: pool)
         let replica = try remote.link(otherwise: data, shard: shard.id)
         if registers {
             let contents = try RegisterCopier(host: replica, allowsStale: allowStale).contents()
@@ -191,13 +200,14 @@ struct BackupCommand: ParsableCommand {
         do { found = try copier.copy(from: replica, to: place) } catch {
             guard shard.id == nil, error.isCaused(by: .shardNotNamed) else { throw error }
             return try SetBackup(
-                copier: copier, key: key, credentials: remote.credentials, host: replica, address: remote.at,
+                copier: copier, key: key, pool: pool, credentials: remote.credentials, host: replica,
+                address: remote.at,
                 loss: loss.accepted
             ).write(
                 to: words[0])
         }
         let tell = isStream ? Terminal.complain : Terminal.say
-        tell("\(place) has the state at slot \(found.slot), \(Format.grouped(found.lengthBytes)) bytes")
+        tell("\(place) has the state at slot \(found.slot), \(Format.grouped(found.totalBytes)) bytes")
     }
 }
 
@@ -231,6 +241,8 @@ struct RestoreCommand: ParsableCommand {
     var data: String
     @Option(help: ArgumentHelp("The key file of an encrypted backup.", valueName: "file"))
     var key: String?
+    @Option(help: ArgumentHelp("The folder of a backup that was written with --pool.", valueName: "dir"))
+    var pool: String?
     @OptionGroup var shard: ShardOption
     @OptionGroup var loss: AcceptedLossOptions
 
@@ -240,7 +252,7 @@ struct RestoreCommand: ParsableCommand {
             let configuration = try ClusterFile.load(config)
             guard configuration.shards.isEmpty else {
                 return try SetRestore(configuration, host: replica, data: data).restore(
-                    from: file, only: shard.id, key: key, accepting: loss.accepted)
+                    from: file, only: shard.id, key: key, pool: pool, accepting: loss.accepted)
             }
             guard shard.id == nil, !BackupSet.isDirectory(file) else {
                 throw CLIError(
@@ -249,10 +261,10 @@ struct RestoreCommand: ParsableCommand {
             }
             let found = try ReplicaHost.restore(
                 configuration, replica: replica, dataDirectory: data,
-                from: try BackupPlace(reading: file).encrypted(withKeyFile: key)
+                from: try BackupPlace(reading: file).encrypted(withKeyFile: key).pooled(in: pool)
             ) { progress.tell("writing the state", $0, of: $1) }
             Terminal.say(
-                "\(data) begins with the state at slot \(found.slot), \(Format.grouped(found.lengthBytes)) bytes")
+                "\(data) begins with the state at slot \(found.slot), \(Format.grouped(found.totalBytes)) bytes")
             let cluster = configuration.clusterID
             guard
                 !LogIdentity(clusterLow: cluster.low, clusterHigh: cluster.high, replica: ReplicaID(replica))

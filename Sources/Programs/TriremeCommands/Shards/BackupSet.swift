@@ -94,13 +94,15 @@ package struct BackupSet: Codable, Sendable {
     }
 
     /// Reads a shard's whole file.
-    package static func check(shard: Int, in directory: String, key: String?) throws -> BackupDescription {
+    package static func check(shard: Int, in directory: String, key: String?, pool: String? = nil) throws
+        -> BackupDescription
+    {
         let path = file(ofShard: shard, in: directory)
         guard access(path, F_OK) == 0 else {
             throw CLIError("\(path) is missing, and a cluster needs the backups of all its shards: put it there")
         }
         var progress = ByteProgress()
-        return try Backup.check(BackupPlace.file(path).encrypted(withKeyFile: key)) {
+        return try Backup.check(BackupPlace.file(path).encrypted(withKeyFile: key).pooled(in: pool)) {
             progress.tell("reading", $0, of: $1)
         }
     }
@@ -120,9 +122,9 @@ package struct BackupSet: Codable, Sendable {
     }
 
     /// Reads the files of all shards, and refuses one that is missing, damaged, or of another set.
-    package func verify(in directory: String, key: String?) throws {
+    package func verify(in directory: String, key: String?, pool: String? = nil) throws {
         for part in shards {
-            let found = try Self.check(shard: part.shard, in: directory, key: key)
+            let found = try Self.check(shard: part.shard, in: directory, key: key, pool: pool)
             try Self.checkOwner(found, is: .init(id: part.shard, hosts: [], ranges: part.ranges), of: cluster)
             // ◆ Hosts with different files of one shard would begin it with different states.
             guard found.checksum == part.checksum && found.slot == part.slot else {

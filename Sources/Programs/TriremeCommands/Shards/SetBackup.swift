@@ -9,6 +9,7 @@ import TriremeTerminal
 struct SetBackup {
     let copier: SnapshotCopier
     let key: String?
+    let pool: String?
     let credentials: RemoteCredentials
     /// The host that the operator has named.
     let host: any ReplicaLink
@@ -86,9 +87,10 @@ struct SetBackup {
                 address.map { try credentials.link(to: RemoteAddress($0), like: host as? RemoteReplica) } ?? host,
                 skipping: skipped)
         defer { try? pause?.end() }
-        let (copier, key) = (copier, key)
+        let (copier, key, pool) = (copier, key, pool)
         @Sendable func place(of shard: Int) throws -> BackupPlace {
-            try BackupPlace.file(BackupSet.file(ofShard: shard, in: directory)).encrypted(withKeyFile: key)
+            try BackupPlace.file(BackupSet.file(ofShard: shard, in: directory)).encrypted(withKeyFile: key).pooled(
+                in: pool)
         }
         var copies: [Int: (host: Int, value: BackupDescription)]
         if pausesBriefly, pause?.isHolding == true {
@@ -124,7 +126,7 @@ struct SetBackup {
         return try BackupSet(of: file, registers: try registers.read()?.checksum) { shard in
             guard let (host, found) = copies[shard.id] else { throw CLIError("shard \(shard.id) was not copied") }
             Terminal.say(
-                "shard \(shard.id): the state at slot \(found.slot), \(Format.grouped(found.lengthBytes)) bytes, from host \(host)"
+                "shard \(shard.id): the state at slot \(found.slot), \(Format.grouped(found.totalBytes)) bytes, from host \(host)"
             )
             return found
         }

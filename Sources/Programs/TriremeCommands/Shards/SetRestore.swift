@@ -18,7 +18,8 @@ package struct SetRestore {
     ///
     /// - Parameter only: restores this shard alone.
     package func restore(
-        from directory: String, only: Int? = nil, key: String? = nil, accepting loss: AcceptedLoss = AcceptedLoss()
+        from directory: String, only: Int? = nil, key: String? = nil, pool: String? = nil,
+        accepting loss: AcceptedLoss = AcceptedLoss()
     ) throws {
         guard BackupSet.isDirectory(directory) else {
             throw CLIError(
@@ -35,7 +36,7 @@ package struct SetRestore {
                 only.map { configuration.absence(ofShard: $0, at: host) } ?? "host \(host) has no shard to restore")
         }
         try parts.forEach(checkIsNew)
-        try set.verify(in: directory, key: key)
+        try set.verify(in: directory, key: key, pool: pool)
         try SetProof(set, in: directory, key: key).check(accepting: loss)
         guard mkdir(data, 0o700) == 0 || errno == EEXIST else {
             throw CLIError("\(data) cannot be made (\(String(cString: strerror(errno))))")
@@ -50,7 +51,8 @@ package struct SetRestore {
         for part in parts {
             var progress = ByteProgress()
             let place = try BackupPlace.file(BackupSet.file(ofShard: part.shard, in: directory)).encrypted(
-                withKeyFile: key)
+                withKeyFile: key
+            ).pooled(in: pool)
             do {
                 let found = try ReplicaHost.restore(
                     part.configuration, replica: part.member, dataDirectory: part.directory, from: place,

@@ -153,17 +153,12 @@ package final class HostDirectory: Sendable {
         RunningShards[directory] = nil
         // A crash leaves no half of a replica's directory.
         let doomed = directory + ".removed"
-        guard rename(directory, doomed) == 0 || errno == ENOENT, Self.removeTree(doomed) else {
+        guard rename(directory, doomed) == 0 || errno == ENOENT, (try? DirectoryEntries.removeTree(doomed)) != nil
+        else {
             return "\(directory) cannot be deleted (\(String(cString: strerror(errno)))): delete it yourself"
         }
         change { $0[shard] = nil }
         return nil
-    }
-    /// It follows no link.
-    private static func removeTree(_ path: String) -> Bool {
-        guard unlink(path) != 0, errno != ENOENT else { return true }
-        return errno == EISDIR && DiskDevice.names(in: path).allSatisfy { removeTree("\(path)/\($0)") }
-            && rmdir(path) == 0
     }
 
     package func noteFailure(_ failure: String, of shard: Int) { change { $0[shard]?.failure = failure } }

@@ -13,7 +13,7 @@ struct DeterminismCheck {
     init(_ blueprint: Blueprint, steps: [Step], versions: ClosedRange<Int>?, users: [UInt64: String] = [:]) throws {
         var blueprint = blueprint
         for (session, name) in users { blueprint.users[session] = try UserMark(checking: name) }
-        let newest = blueprint.make()[0].newestVersion
+        let newest = try blueprint.make()[0].newestVersion
         guard newest > 0, versions.map({ $0.lowerBound > 0 && $0.upperBound <= newest }) ?? true else {
             throw TriremeError(
                 .invalidArgument,
@@ -30,39 +30,40 @@ struct DeterminismCheck {
 
     func run(at site: CallSite, inSecondProcess: Bool) throws {
         if let order = SecondProcess.order {
-            if order.site == site.name { order.answer { firstResults(of: $0, versions: $1) } }
+            if order.site == site.name { order.answer { try firstResults(of: $0, versions: $1) } }
             // The test has to take the same way as in the first process.
-            if order.failedSites.contains(site.name) { _ = try checkHere() }
+            if order.failedSites.contains(site.name) { _ = try FailureLatch.failingTest(checkHere) }
             return
         }
         let call = site.count()
         do {
-            let first = try checkHere()
+            let first = try FailureLatch.failingTest(checkHere)
             if inSecondProcess { try checkElsewhere(first, at: site, call: call) }
         } catch {
             site.noteFailure()
             throw error
         }
     }
-    private func firstResults(of steps: [Step], versions: ClosedRange<Int>) -> [[StepResult]] {
-        versions.map { Variations(blueprint: blueprint, steps: steps, version: $0).plain().results }
+    private func firstResults(of steps: [Step], versions: ClosedRange<Int>) throws -> [[StepResult]] {
+        try versions.map { try Variations(blueprint: blueprint, steps: steps, version: $0).plain().results }
     }
 
     /// Returns the results of the first execution under each version.
-    private func checkHere() throws(DeterminismFailure) -> [[StepResult]] {
+    private func checkHere() throws -> [[StepResult]] {
         var all: [[StepResult]] = []
         for version in versions {
             let variations = Variations(blueprint: blueprint, steps: steps, version: version)
             // The first instance lives on, so that the others get other addresses.
-            let (first, state) = variations.plain()
+            let (first, state) = try variations.plain()
             defer { withExtendedLifetime(state) {} }
             try repeatExecution(first, version: version, times: 1)
             for (variation, way) in variations.all {
-                let results = way(steps.count)
+                let results = try way(steps.count)
                 guard let found = difference(first, results) else { continue }
                 // Within a batch nobody sees the digest. So that batch is cut short, after each of its commands.
                 let start = (results[..<found.step].lastIndex { $0.state != nil } ?? -1) + 1
-                let earlier = (start..<found.step).lazy.compactMap { difference(first, way($0 + 1)) }.first
+                var earlier: Difference?
+                for step in start..<found.step where earlier == nil { earlier = difference(first, try way(step + 1)) }
                 try fail(earlier ?? found, variation, first: first, version: version)
             }
             all.append(first)
@@ -87,14 +88,16 @@ struct DeterminismCheck {
         try fail(difference, .secondProcess, first: first[place], version: versions.lowerBound + place)
     }
 
-    private func repeatExecution(_ first: [StepResult], version: Int, times: Int) throws(DeterminismFailure) {
-        let again = (0..<times).map { _ in Variations(blueprint: blueprint, steps: steps, version: version).plain() }
+    private func repeatExecution(_ first: [StepResult], version: Int, times: Int) throws {
+        let again = try (0..<times).map { _ in
+            try Variations(blueprint: blueprint, steps: steps, version: version).plain()
+        }
         let found = again.compactMap { difference(first, $0.results) }.min { $0.step < $1.step }
         if let found { throw failure(found, .repetition, version: version) }
     }
     /// A variation gets the blame only where a plain repetition does not differ too.
     private func fail(_ found: Difference, _ variation: DeterminismFailure.Variation, first: [StepResult], version: Int)
-        throws(DeterminismFailure)
+        throws
     {
         try repeatExecution(first, version: version, times: Self.repetitions)
         throw failure(found, variation, version: version)

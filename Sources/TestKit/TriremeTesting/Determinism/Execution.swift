@@ -19,10 +19,10 @@ struct Execution {
     private(set) var position = OrderPosition(slot: 1, index: 0)
     private(set) var time = startTime
 
-    init(_ blueprint: Blueprint, version: Int) {
+    init(_ blueprint: Blueprint, version: Int) throws {
         self.blueprint = blueprint
         self.version = version
-        state = blueprint.make()
+        state = try blueprint.make()
         for step in stride(from: 2, through: version, by: 1) {
             for partition in state { partition.migrateState(toVersion: step) }
         }

@@ -42,6 +42,7 @@ enum SecondProcess {
     fileprivate static func leave(_ complaint: String? = nil) -> Never {
         if let complaint { print(complaint) }
         fflush(nil)
+        TemporaryFolder.removeAll()
         _exit(complaint == nil ? 0 : 1)
     }
 
@@ -133,13 +134,13 @@ enum SecondProcess {
 
 extension SecondProcess.Order {
     /// Executes the steps, and tells the first process. It returns only where a later call from the same line may be the one that is meant.
-    func answer(_ execute: ([Step], ClosedRange<Int>) -> [[StepResult]]) {
+    func answer(_ execute: ([Step], ClosedRange<Int>) throws -> [[StepResult]]) {
         // So a clock that counts whole seconds shows too.
         for _ in 0..<220 where time(nil) <= second { usleep(5_000) }
         // The heap differs also where the system does not randomize addresses.
         let padding = (1...64).map { [UInt8](repeating: 0, count: 16 * $0 + Int.random(in: 0..<1_024)) }
         do {
-            let results = try Answer.encode(withExtendedLifetime(padding) { execute(steps, versions) })
+            let results = try Answer.encode(withExtendedLifetime(padding) { try execute(steps, versions) })
             try ScratchFile.append(try Answer.record(results), to: answers)
             if results == expected || CallSite.count(site) >= lastCall { SecondProcess.leave() }
         } catch {

@@ -12,12 +12,12 @@ package final class ForeignInstance: ForeignTest {
 
     package init(_ machine: ForeignMachine, version: Int?) throws {
         let blueprint = try Blueprint(machine)
-        let newest = blueprint.make()[0].newestVersion
+        let newest = try blueprint.make()[0].newestVersion
         if let version, version > newest {
             throw TriremeError(
                 .invalidArgument, "version is \(version); one from 1 to the machine's newest, \(newest), is needed")
         }
-        (self.machine, execution) = (machine, Execution(blueprint, version: version ?? newest))
+        (self.machine, execution) = (machine, try Execution(blueprint, version: version ?? newest))
     }
 
     package var now: UInt64 { execution.time }
@@ -37,7 +37,9 @@ package final class ForeignInstance: ForeignTest {
         return execution.state[place]
     }
 
-    package func take(_ step: ForeignStep) throws -> [UInt8] {
+    package func take(_ step: ForeignStep) throws -> [UInt8] { try FailureLatch.failingTest { try carryOut(step) } }
+
+    private func carryOut(_ step: ForeignStep) throws -> [UInt8] {
         switch step {
         case .command(let bytes, let session, _):
             guard session == 0 || sessions.open.contains(session) else { throw TriremeError.noOpenSession(session) }

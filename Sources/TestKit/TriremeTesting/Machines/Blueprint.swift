@@ -14,15 +14,15 @@ struct Blueprint {
     var wording = Wording()
     /// By session, for steps without a cluster.
     var users: [UInt64: UserMark] = [:]
-    /// All partitions in their initial state.
-    let make: () -> [AnyStateMachine]
+    let folders: SavedFolders = SavedFolders()
+    private let create: () throws -> [AnyStateMachine]
     /// Wraps the partitions for a host, so that a recorder sees what they do.
     let observe: ([AnyStateMachine], Recorder) -> StateMachines
 
     init<Machine: StateMachine & ~Copyable>(_ make: @escaping () -> Machine) {
         partitions = 1
         routing = nil
-        self.make = { [AnyStateMachine.make(make())] }
+        create = { [AnyStateMachine.make(make())] }
         observe = { StateMachines(Observed<Machine>($0[0], place: 0, recorder: $1)) }
     }
     init<Machine: PartitionedStateMachine & ~Copyable>(partitions: Int, _ make: @escaping (Int) -> Machine) throws {
@@ -34,7 +34,7 @@ struct Blueprint {
                 _ = Machine.route(batch, among: partitions, into: &routes)
                 return routes.map { $0 == .max ? nil : Int($0) }
             }, applyToSeveral: { Machine.apply($0, to: Partitions($1), replies: &$2) })
-        self.make = { (0..<partitions).map { AnyStateMachine.make(make($0)) } }
+        create = { (0..<partitions).map { AnyStateMachine.make(make($0)) } }
         observe = { machines, recorder in
             StateMachines(partitions: partitions) { Observed<Machine>(machines[$0], place: $0, recorder: recorder) }
         }
@@ -44,11 +44,7 @@ struct Blueprint {
         try Self.check(partitions: foreign.partitions)
         _ = try foreign.make()
         partitions = foreign.partitions
-        make = {
-            do { return try foreign.make() } catch {
-                fatalError("the first instance could be made, and a later one not: \(error)")
-            }
-        }
+        create = foreign.make
         routing = foreign.routing([]).map { routing in
             Routing(
                 route: { batch in
@@ -65,6 +61,15 @@ struct Blueprint {
             return StateMachines(
                 observed.map { AnyStateMachine.make($0) },
                 routing: ObservedRouting(base: routing, partitions: machines.count, recorder: recorder))
+        }
+    }
+
+    /// All partitions in their initial state.
+    func make() throws -> [AnyStateMachine] {
+        try FailureLatch.failingTest {
+            let partitions = try create()
+            try folders.open(partitions)
+            return partitions
         }
     }
 

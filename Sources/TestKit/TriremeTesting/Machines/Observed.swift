@@ -38,17 +38,19 @@ struct Observed<Machine: StateMachine & ~Copyable>: StateMachine {
 
     func snapshot(to writer: inout SnapshotWriter) { preconditionFailure("the host writes a snapshot in pieces") }
     func beginSnapshot(to writer: inout SnapshotWriter) throws -> SnapshotProgress {
-        try machine.beginSnapshot(to: &writer)
+        try machine.snapshotter.beginSnapshot(to: &writer)
     }
     func continueSnapshot(to writer: inout SnapshotWriter, budgetBytes: Int) throws -> SnapshotProgress {
-        try machine.continueSnapshot(to: &writer, budgetBytes: budgetBytes)
+        try machine.snapshotter.continueSnapshot(to: &writer, budgetBytes: budgetBytes)
     }
     func endSnapshot() { machine.endSnapshot() }
     var snapshotBacklogBytes: Int { machine.snapshotBacklogBytes }
 
     func restore(from reader: inout SnapshotReader) { preconditionFailure("the host restores a snapshot in pieces") }
-    func beginRestore() throws { try machine.beginRestore() }
-    func continueRestore(from reader: inout SnapshotReader) throws { try machine.continueRestore(from: &reader) }
+    func beginRestore() throws { try machine.snapshotter.beginRestore() }
+    func continueRestore(from reader: inout SnapshotReader) throws {
+        try machine.snapshotter.continueRestore(from: &reader)
+    }
     func endRestore() throws { try machine.endRestore() }
 }
 

@@ -18,24 +18,27 @@ final class CheckedHost: Application {
     init(
         _ blueprint: Blueprint, member: Int, sink: any ReplySink, agreement: Agreement, log: RunLog,
         schemas: SchemaSettings
-    ) {
+    ) throws {
         self.member = member
         self.agreement = agreement
-        state = blueprint.make()
+        state = try blueprint.make()
         var settings = ExecutionSettings(ExecutionChoice(.fused, partitions: state.count, processors: 1))
         // There is no other thread.
         nonisolated(unsafe) let log = log
         settings.replies = ReplyRules(isStrict: true) { log.fail($0.text) }
-        settings.schemas = schemas
+        (settings.schemas, settings.failure) = (schemas, log.latch)
         host = StateMachineHost(blueprint.observe(state, recorder), sink: sink, execution: settings)
     }
 
     func apply(_ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool) {
         host.apply(batch, payload: payload, slot: slot, timestamp: timestamp, isOwn: isOwn)
-        agreement.note(recorder.take(), of: batch, slot: slot, by: member, state: state)
+        compare(batch, slot: slot)
+    }
+    private func compare(_ batch: BatchDescriptor, slot: UInt64) {
+        if failure == nil { agreement.note(recorder.take(), of: batch, slot: slot, by: member, state: state) }
     }
     func executeEmpty(_ batch: BatchDescriptor, slot: UInt64, timestamp: UInt64) -> Bool {
-        defer { agreement.note(recorder.take(), of: batch, slot: slot, by: member, state: state) }
+        defer { compare(batch, slot: slot) }
         return host.executeEmpty(batch, slot: slot, timestamp: timestamp)
     }
     func continueSnapshot(into memory: UnsafeMutableRawBufferPointer) throws -> (bytes: Int, isFinished: Bool) {
@@ -71,6 +74,8 @@ final class CheckedHost: Application {
 
     // The host's `beginDigest` measures real time, which would change the run. The protocol's default does not.
     var stateDigest: UInt64 { host.stateDigest }
+    var failure: Sentence? { host.failure }
+    var hasRoom: Bool { failure == nil }
     var sessionDigest: UInt64 { host.sessionDigest }
     var schemaKeeper: (any SchemaKeeper)? { host.schemaKeeper }
     var nextTimer: UInt64 { host.nextTimer }

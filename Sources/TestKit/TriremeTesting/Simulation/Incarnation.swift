@@ -20,7 +20,7 @@ final class Incarnation {
     /// - Parameter makeHost: is told where replies go.
     init(
         _ scenario: Scenario, image: DiskImage, endpoint: Endpoint, seed: UInt64, steps: ProcessSteps?,
-        makeHost: (any ReplySink) -> CheckedHost
+        makeHost: (any ReplySink) throws -> CheckedHost
     ) throws {
         var settings = scenario.engineSettings(image.replica, seed: seed, incarnation: endpoint.incarnation)
         settings.clients = 1
@@ -28,7 +28,7 @@ final class Incarnation {
             batchBytes: settings.batchBytes, own: settings.ownBuffers, receive: settings.receiveBuffers,
             reserve: EngineSettings.reserveBuffers)
         let gateway = ClientGateway(pool: pool, windowBatches: settings.inFlightMaximum, wake: {}, clock: { 0 })
-        let host = makeHost(gateway)
+        let host = try makeHost(gateway)
         settings.core.knows.machine = try Self.version(host.state[0].newestVersion)
         settings.core.offers = settings.core.knows
         let engine = try Engine.open(

@@ -98,7 +98,10 @@ final class Members {
     /// The member runs this program from its next start on.
     func install(_ program: Blueprint, at id: Int) {
         members[id].program = program
-        guard let reason = members[id].schemas?.misfit(of: program.observe(program.make(), Recorder())) else { return }
+        // Where it cannot be made, its start says so.
+        guard let state = try? program.make(),
+            let reason = members[id].schemas?.misfit(of: program.observe(state, Recorder()))
+        else { return }
         log.fail("member \(id) does not start: the service does not fit the cluster's schema, since \(reason)")
     }
     func hasInForce(_ schema: ServiceSchema, at id: Int) -> Bool {
@@ -118,11 +121,14 @@ final class Members {
         var schemas = SchemaSettings()
         (schemas.memory, schemas.remember) = (member.schemas, { [unowned member] in member.schemas = $0 })
         do {
-            let running = try Incarnation(
-                scenario, image: member.image, endpoint: endpoint, seed: random.next(),
-                steps: steps?.process(at: endpoint, in: scenario)
-            ) {
-                CheckedHost(member.program, member: id, sink: $0, agreement: agreement, log: log, schemas: schemas)
+            let running = try log.latch.during {
+                try Incarnation(
+                    scenario, image: member.image, endpoint: endpoint, seed: random.next(),
+                    steps: steps?.process(at: endpoint, in: scenario)
+                ) {
+                    try CheckedHost(
+                        member.program, member: id, sink: $0, agreement: agreement, log: log, schemas: schemas)
+                }
             }
             (member.running, member.generation) = (running, running.generation)
             let slot = running.snapshotSlot
@@ -204,7 +210,9 @@ final class Members {
             guard member.ticket == event.index, let running = member.running else { return }
             member.wakeAt = .max
             guard member.pausedUntil <= queue.now else { return wake(id) }
-            let due = running.turn(now: Self.uptimeNanoseconds + queue.now, wallClock: log.wallClock)
+            let due = log.latch.during {
+                running.turn(now: Self.uptimeNanoseconds + queue.now, wallClock: log.wallClock)
+            }
             observe(id, running)
             afterTurn(id)
             // A member that wants to run at once still leaves time to the others.

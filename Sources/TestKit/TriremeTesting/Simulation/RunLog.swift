@@ -1,10 +1,13 @@
 // What has happened in one run, for whoever reads its failure. The first failure ends the run.
 import Glibc
+import Trireme
 import TriremeSimulator
 
 final class RunLog {
     let queue = EventQueue()
     let referee: Referee
+    /// Of all members' state machines.
+    let latch: FailureLatch = FailureLatch()
     private let isPrinting = getenv(SimulationFailure.traceVariable) != nil
     private(set) var lines: [String] = []
     /// How far the wall clocks have jumped over idle time.

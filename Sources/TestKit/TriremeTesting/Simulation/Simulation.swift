@@ -46,6 +46,7 @@ struct Simulation {
     func run(clusters: Int = 1, _ body: ([Run]) throws -> Void) throws {
         try DefaultedHooks.reporting { hooks in
             for seed in seeds {
+                defer { blueprint.folders.removeAll() }
                 try finish(
                     (0..<clusters).map {
                         try Run(blueprint, quorums: quorums, faults: faults, seed: seed, shard: $0, hooks: hooks)

@@ -1,0 +1,185 @@
+// A state on disk: each crash point of a snapshot, a start, a transfer and a repair, with a kill, a power loss, a full disk and an I/O error.
+import Testing
+import TriremeStorage
+
+struct StateFileTests {
+    enum Story: CaseIterable {
+        case firstSnapshot, laterSnapshot, start, fetch, donor, repair
+
+        /// Returns how many points the disks have passed in the part that is tried.
+        func run(seed: UInt64, _ plan: (point: Int, fault: SimulatedStateDisk.Fault)?) throws -> Int {
+            let cluster = try FileCluster(seed: seed, scrubNanoseconds: self == .repair ? 10_000_000 : nil)
+            for _ in 0..<(self == .firstSnapshot ? 0 : self == .laterSnapshot ? 4 : 1) { try cluster.snapshot(0, 1, 2) }
+            if self == .fetch || self == .donor { try cluster.strand(2) }
+            let struck =
+                self == .firstSnapshot
+                ? cluster.disks : self == .donor ? Array(cluster.disks[...1]) : [cluster.disks[2]]
+            let before = struck.map(\.points)
+            for disk in struck { disk.plan = plan.map { (disk.points + $0.point, $0.fault) } }
+            // Damage at every member is beyond any repair.
+            if plan?.fault == .ioError { for disk in struck.dropFirst() { disk.plan = nil } }
+            switch self {
+            case .firstSnapshot: try cluster.snapshot(0, 1, 2)
+            case .laterSnapshot: try cluster.snapshot(2)
+            case .start: cluster.crash(2, isPowerLoss: true)
+            case .fetch, .donor: cluster.bringBack(2)
+            case .repair:
+                cluster.disks[2].rot(at: 10_000)
+                try cluster.wait(for: "a repair") {
+                    cluster.members[2]?.engine.counters.snapshotsInstalled ?? 0 > 0
+                        || cluster.disks[2].plan == nil && plan != nil
+                }
+            }
+            try cluster.submit(3)
+            try cluster.settle()
+            let points = zip(struck, before).map { $0.points - $1 }.max() ?? 0
+            try cluster.check()
+            if plan?.fault != .ioError, plan?.fault != .full { #expect(cluster.endings == []) }
+            return points
+        }
+
+        func tryPoints(seed: UInt64, every step: Int) throws {
+            let (points, faults) = (try run(seed: seed, nil), SimulatedStateDisk.Fault.allCases)
+            try #require(points > 10)
+            for number in stride(from: 0, to: points * faults.count, by: step) {
+                let plan = (point: number / faults.count + 1, fault: faults[number % faults.count])
+                #expect(throws: Never.self, "\(plan)") { try run(seed: seed, plan) }
+            }
+        }
+    }
+
+    @Test(arguments: Story.allCases) func someCrashPoints(of story: Story) throws {
+        try story.tryPoints(seed: 1, every: 61)
+    }
+    @Test(arguments: Story.allCases) func allCrashPointsAtFullSize(of story: Story) throws {
+        try story.tryPoints(seed: 2, every: 1)
+    }
+
+    @Test func aStartWritesNothingOfTheState() throws {
+        let cluster = try FileCluster(seed: 1)
+        for _ in 0..<3 { try cluster.snapshot(0) }
+        try cluster.settle()
+        let written = cluster.disks[0].writtenBytes
+        cluster.crash(0, isPowerLoss: true)
+        try cluster.wait(for: "a start") { cluster.members[0] != nil }
+        #expect(cluster.disks[0].writtenBytes == written)
+        try cluster.check()
+    }
+
+    @Test func aKilledMemberKeepsTheFilesThatItHasFetched() throws {
+        let cluster = try FileCluster(seed: 3)
+        try cluster.strand(2)
+        let before = cluster.disks[2].writtenBytes
+        cluster.bringBack(2)
+        try cluster.wait(for: "half of the files") { cluster.disks[2].writtenBytes > before + 90_000 }
+        cluster.crash(2, isPowerLoss: false)
+        try cluster.wait(for: "the snapshot") { cluster.members[2]?.engine.counters.snapshotsInstalled == 1 }
+        // At most four tables of each partition, and a block that was on its way.
+        #expect(cluster.disks[2].writtenBytes - before < 8 * 22_100 + 8_200)
+        try cluster.check()
+    }
+
+    @Test func aMemberJoinsWhileItsDonorReplacesSnapshots() throws {
+        let cluster = try FileCluster(seed: 5)
+        try cluster.strand(2)
+        cluster.slowJobs(of: 2, nanoseconds: 100_000_000)
+        cluster.bringBack(2)
+        try cluster.wait(for: "a donor") { cluster.disks[2].list("").contains { $0.hasPrefix("donor-") } }
+        let donor = cluster.disks[2].list("").contains("donor-0") ? 0 : 1
+        let (before, tables) = (cluster.members[donor]?.engine.counters.snapshots ?? 0, cluster.disks[2].list(""))
+        while cluster.members[donor]?.engine.counters.snapshots ?? 0 < before + 5 { try cluster.submit(1) }
+        #expect(cluster.members[2]?.engine.counters.snapshotsInstalled == 0 && cluster.disks[2].list("") == tables)
+        cluster.slowJobs(of: 2, nanoseconds: 0)
+        try cluster.check()
+        #expect(cluster.endings == [])
+    }
+
+    @Test func theScrubberFindsRotAndAnotherMemberHealsIt() throws {
+        let cluster = try FileCluster(seed: 1, scrubNanoseconds: 10_000_000)
+        try cluster.snapshot(0, 1, 2)
+        cluster.disks[1].rot(at: 10_000)
+        try cluster.wait(for: "a repair") { cluster.members[1]?.engine.counters.snapshotsInstalled == 1 }
+        #expect(
+            cluster.notices.contains {
+                $0.hasPrefix("member 1") && $0.contains("does not match its checksum after byte 8192")
+            })
+        cluster.pass(nanoseconds: 5_000_000_000)
+        #expect(cluster.members[1]?.engine.counters.damagedSnapshots == 1 && cluster.endings == [])
+        try cluster.check()
+    }
+
+    @Test func damageThatIsFoundDuringAFetchOnlyBeginsItAgain() throws {
+        let cluster = try FileCluster(seed: 1, scrubNanoseconds: 10_000_000)
+        try cluster.snapshot(0, 1, 2)
+        try cluster.strand(2)
+        let before = cluster.disks[2].writtenBytes
+        cluster.bringBack(2)
+        try cluster.wait(for: "a first file") { cluster.disks[2].writtenBytes > before + 30_000 }
+        cluster.slowJobs(of: 2, nanoseconds: 400_000_000)
+        cluster.disks[2].rot(at: 10_000)
+        try cluster.wait(for: "the finding") { cluster.members[2]?.engine.counters.damagedSnapshots == 1 }
+        #expect(cluster.members[2]?.engine.counters.snapshotsInstalled == 0)
+        cluster.slowJobs(of: 2, nanoseconds: 0)
+        try cluster.check()
+        #expect(cluster.endings == [])
+    }
+
+    @Test func anOwnSnapshotKeepsTheFilesOfAnUnfinishedFetch() throws {
+        let (disk, memory) = (SimulatedStateDisk(seed: 1), BlockMemory(bytes: 4_096))
+        let manifest = FileManifest(
+            blockBytes: 4_096, files: [.init(id: 7, partition: 0, name: "a", length: 5_000, checksums: [1, 2])])
+        var store = FileStore(on: disk, blockBytes: 4_096)
+        _ = try (store.start(), store.beginFetch(manifest, donor: 1))
+        memory.pages.initializeMemory(as: UInt8.self, repeating: 0)
+        try store.write(manifest.block(0), memory.first(4_096))
+        for restarts in [false, true] {
+            if restarts { store = FileStore(on: disk, blockBytes: 4_096) }
+            if restarts { #expect(try store.start().donor == 1) }
+            _ = try store.save(partitions: 1) { _, _ in }
+            #expect(disk.list("files") == [manifest.files[0].storedName])
+        }
+        try store.note(donor: nil)
+        try store.sweep()
+        #expect(disk.list("files") == [] && disk.list("") == ["files"])
+    }
+
+    @Test func damageThatTheStateMachineFindsIsHealedAtTheNextStart() throws {
+        let cluster = try FileCluster(seed: 1)
+        try cluster.snapshot(0, 1, 2)
+        cluster.disks[1].rot(at: 1_000)
+        while cluster.endings.isEmpty { try cluster.submit(1) }
+        #expect(cluster.endings[0].hasPrefix("member 1 ends: the state machine has failed: table 0 has a wrong sum"))
+        try cluster.check()
+        #expect(cluster.endings.count == 1)
+    }
+
+    @Test func aLoneMemberWithDamageNeedsItsBackup() throws {
+        let cluster = try FileCluster(seed: 1, members: 1, scrubNanoseconds: 10_000_000)
+        try cluster.snapshot(0)
+        cluster.disks[0].rot(at: 10_000)
+        try cluster.wait(for: "a refused start") { cluster.endings.count == 2 }
+        #expect(
+            cluster.endings[0].contains("with a backup") && cluster.endings[1].hasSuffix("all the same, delete damaged")
+        )
+    }
+
+    @Test func aLinkedFileThatChangesIsDamage() throws {
+        let cluster = try FileCluster(seed: 1, members: 1, mistake: .linksTheList)
+        try cluster.snapshot(0)
+        try cluster.submit(1)
+        cluster.members[0]?.askForSnapshot()
+        try cluster.wait(for: "an end") { !cluster.endings.isEmpty }
+        #expect(cluster.endings[0].contains("\"list\", has changed"))
+    }
+}
+
+extension FileCluster {
+    /// The others go on without this member, until their logs lack what it needs.
+    fileprivate func strand(_ id: Int) throws {
+        keepAway(id)
+        for _ in 0..<4 {
+            try submit(8)
+            try snapshot(0, 1)
+        }
+    }
+}
