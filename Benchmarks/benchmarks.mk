@@ -21,6 +21,7 @@
 #   make bench-typed [ARGS="…"]     a typed service beside the same one in the raw layer
 #   make bench-c [ARGS="ROUNDS SECONDS"]   a counter in C beside the same one in Swift, C++ and Rust
 #   make bench-rocksdb [MEBIBYTES=1024]    what a state in RocksDB costs
+#   make bench-rocksdb-large [ARGS="…"]    members whose state is eight times their memory: a kill, and a join under writes (root)
 #   make bench-encryption [ARGS="…"]   throughput, CPU time and latency with encryption beside those without
 #   make bench-remote [ARGS="…"]    CPU time and latency of a client over TCP beside one in a thread
 #   make bench-instructions [ARGS="…"]   instructions, system calls and wake-ups of one lone command
@@ -33,7 +34,7 @@
 #   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   the counts of bench-instructions beside those of a bare program of the same work
 
 .PHONY: bench-moves bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-pauses bench-byzantine bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
-  bench-overload bench-yardstick bench-shards bench-c bench-rocksdb bench-typed bench-exchange build-ledger bench-ledger bench-encryption bench-remote bench-instructions bench-turns bench-check bench-block-requests bench-compression
+  bench-overload bench-yardstick bench-shards bench-c bench-rocksdb bench-rocksdb-large bench-typed bench-exchange build-ledger bench-ledger bench-encryption bench-remote bench-instructions bench-turns bench-check bench-block-requests bench-compression
 bench-network: build
 	Benchmarks/network/$(if $(ARGS),run $(ARGS),conditions.py $(ROWS))
 
@@ -114,6 +115,9 @@ bench-c: test-setup
 
 bench-rocksdb: test-setup
 	$$(Examples/RocksDB/build Benchmarks/rocksdb/costs.cpp) /var/tmp/trireme-rocksdb-$$$$ $(or $(MEBIBYTES),1024)
+
+bench-rocksdb-large: test-setup build
+	Benchmarks/rocksdb/large.py $(ARGS)
 
 bench-exchange: setup
 	swift run -c release --package-path Examples/Exchange exchange-bench $(SECONDS)

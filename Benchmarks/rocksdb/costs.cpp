@@ -6,9 +6,9 @@
 #include <unistd.h>
 
 #include <fstream>
-#include <random>
 #include <set>
 
+#include "commands.hpp"
 #include "store.hpp"
 
 namespace fs = std::filesystem;
@@ -41,15 +41,6 @@ static double mebibytes_in(std::initializer_list<fs::path> folders) {
         for (auto &entry : fs::recursive_directory_iterator(folder))
             if (struct stat status; stat(entry.path().c_str(), &status) == 0 && seen.insert(status.st_ino).second) bytes += 512.0 * double(status.st_blocks);
     return bytes / (1 << 20);
-}
-
-// Values are random, so that RocksDB cannot compress them.
-static const string &command_for(uint64_t key) {
-    static std::mt19937_64 random;
-    static string command(1024, ' ');
-    for (size_t at = 16; at < command.size(); at += 8) reinterpret_cast<uint64_t &>(command[at]) = random();
-    std::snprintf(command.data(), 17, "put %011u", unsigned(key));
-    return command[15] = ' ', command;
 }
 
 // Puts `count` values, to the keys below `keys` in turn.
