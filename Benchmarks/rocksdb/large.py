@@ -109,7 +109,7 @@ def measure(members: list[Member], load: list[str], work: Path, options: argpars
     row("a killed member answers again, with replay", f"after {seconds_until(founders[2].answers, members):.1f} s")
 
     def snapshots() -> list[int]:
-        return [member.status()["counters"]["snapshots"] for member in founders]
+        return [member.status()["snapshots"] for member in founders]
 
     trireme("member", "add", "--id", 3, "--address", "127.0.0.1", "--data", founders[0].data)
     (work / "cluster.json").write_text(trireme("member", "file", "--data", founders[0].data))

@@ -23,14 +23,17 @@ package final class Tables: PartitionedStateMachine, StateFiles, Sendable {
     private static let valueBytes: Int = 256 * 8
     private static let tablesMaximum: Int = 4
 
+    package let newestVersion: Int
     private let disk: any StateDisk
     private let paddingBytes: Int
     private let mistake: Mistake?
     private let state: Mutex<State> = Mutex(State())
 
     /// - Parameter paddingBytes: follow a table's values. Nothing here reads them.
-    package init(on disk: any StateDisk = StateFolder(at: ""), paddingBytes: Int = 0, mistake: Mistake? = nil) {
-        (self.disk, self.paddingBytes, self.mistake) = (disk, paddingBytes, mistake)
+    package init(
+        on disk: any StateDisk = StateFolder(at: ""), paddingBytes: Int = 0, mistake: Mistake? = nil, version: Int = 1
+    ) {
+        (self.disk, self.paddingBytes, self.mistake, newestVersion) = (disk, paddingBytes, mistake, version)
     }
 
     package static func partition(of command: borrowing RawSpan) -> Int? { Int(command.load(UInt8.self, at: 0)) }

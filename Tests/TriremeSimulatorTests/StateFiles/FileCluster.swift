@@ -1,6 +1,5 @@
 // Members with ``Tables`` in virtual time, and one client that knows every reply in advance.
 import DiskTables
-import TriremeConfiguration
 import TriremeCore
 import TriremeRuntime
 import TriremeSimulator
@@ -17,6 +16,8 @@ final class FileCluster {
     /// Why members have ended by themselves, or have not started; and what they have logged.
     private(set) var endings: [String] = []
     private(set) var notices: [String] = []
+    /// Of the state machine, for the members that start from now on.
+    var version: Int = 1
     private let scenario: Scenario
     private let mistake: Tables.Mistake?
     private let queue = EventQueue()
@@ -58,8 +59,8 @@ final class FileCluster {
         try wait(for: "the newest cluster version") {
             members.allSatisfy { $0?.engine.core.executor.cut.versions.level == Versions.newestLevel }
         }
-        var control = try SessionControl.open(idle: .seconds(1), Configuration.Sessions())
-        if case .open(_, let limits) = control { control = .open(idleMicroseconds: 1 << 60, limits) }
+        let limits = SessionLimits(sessions: 100, replyBytes: 1_000, keptBytes: 1 << 20)
+        let control = SessionControl.open(idleMicroseconds: 1 << 60, limits)
         var envelope = Envelope()
         envelope.isControl = true
         session = try reply(to: control.withBytes(Array.init), envelope)
@@ -74,7 +75,7 @@ final class FileCluster {
         let endpoint = Endpoint(wire: wire, replica: ReplicaID(id), incarnation: starts[id])
         do {
             members[id] = try FileMember(
-                scenario, image: images[id], disk: disks[id], endpoint: endpoint, mistake: mistake)
+                scenario, image: images[id], disk: disks[id], endpoint: endpoint, mistake: mistake, version: version)
             wake(id)
         } catch {
             if disks[id].crash == nil { endings.append("member \(id) does not start: \(error)") }

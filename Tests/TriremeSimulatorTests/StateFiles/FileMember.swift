@@ -12,9 +12,14 @@ final class FileMember {
     final class Thread: FileThread {
         var jobs: [() -> Void] = []
         var dueAt = UInt64.max
+        /// Those for which the reactor has waited.
+        private(set) var awaitedJobs = 0
 
         func post(_ job: @escaping @Sendable () -> Void) { jobs.append(job) }
-        func finishJobs() { while !jobs.isEmpty { jobs.removeFirst()() } }
+        func finishJobs() {
+            awaitedJobs += jobs.count
+            while !jobs.isEmpty { jobs.removeFirst()() }
+        }
     }
     static let partitions = 2
 
@@ -28,17 +33,23 @@ final class FileMember {
     private let latch = FailureLatch()
     private var requests: UInt64 = 0
 
-    init(_ scenario: Scenario, image: DiskImage, disk: SimulatedStateDisk, endpoint: Endpoint, mistake: Tables.Mistake?)
+    init(
+        _ scenario: Scenario, image: DiskImage, disk: SimulatedStateDisk, endpoint: Endpoint, mistake: Tables.Mistake?,
+        version: Int
+    )
         throws
     {
         var settings = scenario.engineSettings(
             image.replica, seed: UInt64(endpoint.incarnation), incarnation: endpoint.incarnation)
+        settings.core.knows.machine = UInt16(version)
         (settings.clients, settings.executesApart, settings.core.offers) = (1, true, settings.core.knows)
         let pool = BufferPool(
             batchBytes: settings.batchBytes, own: settings.ownBuffers, receive: settings.receiveBuffers,
             reserve: EngineSettings.reserveBuffers)
         let gateway = ClientGateway(pool: pool, windowBatches: settings.inFlightMaximum, wake: {}, clock: { 0 })
-        let tables = (0..<Self.partitions).map { _ in Tables(on: disk, paddingBytes: 20_000, mistake: mistake) }
+        let tables = (0..<Self.partitions).map { _ in
+            Tables(on: disk, paddingBytes: 20_000, mistake: mistake, version: version)
+        }
         var execution = ExecutionSettings(
             ExecutionChoice(.partitions, partitions: Self.partitions, processors: Self.partitions))
         (execution.isDriven, execution.failure) = (true, latch)

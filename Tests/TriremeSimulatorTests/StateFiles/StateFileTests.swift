@@ -79,6 +79,37 @@ struct StateFileTests {
         try cluster.check()
     }
 
+    @Test func aMemberThatHearsNobodyKeepsTheFilesThatItHasFetched() throws {
+        let cluster = try FileCluster(seed: 3)
+        try cluster.strand(2)
+        let before = cluster.disks[2].writtenBytes
+        cluster.bringBack(2)
+        try cluster.wait(for: "half of the files") { cluster.disks[2].writtenBytes > before + 90_000 }
+        for id in 0...1 { cluster.keepAway(id) }
+        cluster.crash(2, isPowerLoss: false)
+        let fetched = cluster.disks[2].list("files")
+        cluster.pass(nanoseconds: 12_000_000_000)
+        #expect(cluster.disks[2].list("files") == fetched)
+    }
+
+    @Test func aNewVersionWaitsForASaveAndTheReactorDoesNot() throws {
+        let cluster = try FileCluster(seed: 1)
+        cluster.version = 2
+        for id in 1...2 { cluster.crash(id, isPowerLoss: false) }
+        try cluster.submit(4)
+        try cluster.settle()
+        let before = cluster.members[1]?.threads[0].awaitedJobs
+        cluster.slowJobs(of: 1, nanoseconds: 5_000_000_000)
+        cluster.members[1]?.askForSnapshot()
+        try cluster.wait(for: "a save") { cluster.members[1]?.threads[0].jobs.isEmpty == false }
+        cluster.crash(0, isPowerLoss: false)
+        try cluster.wait(for: "version 2") { cluster.members[1]?.engine.core.learner.committed.versions.machine == 2 }
+        cluster.pass(nanoseconds: 100_000_000)
+        #expect(cluster.members[1]?.threads[0].awaitedJobs == before)
+        cluster.slowJobs(of: 1, nanoseconds: 0)
+        try cluster.check()
+    }
+
     @Test func aMemberJoinsWhileItsDonorReplacesSnapshots() throws {
         let cluster = try FileCluster(seed: 5)
         try cluster.strand(2)

@@ -79,7 +79,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         scrubber.turn(now: now, hasSnapshot: !core.snapshot.isLost, log: &log)
         let keepsFormer = files.hasFormer && snapshotDemand.isServingFormer
         if let successor = files.turn(
-            now: now, keepsFormer: keepsFormer, fetch: transfer.fetcher.phase,
+            now: now, keepsFormer: keepsFormer, fetch: transfer.fetcher.phase, hearsQuorum: files.isUsed && hearsQuorum,
             log: log, states: &states, core: &core, tally: &tally)
         {
             step(.handOver(to: successor))

@@ -14,7 +14,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// Nothing is executed while another state is on its way in, or while the snapshot has to keep up with what it changes.
     var executionWaits: Bool {
         transfer.fetcher.holdsExecution || core.snapshot.isLost || core.snapshot.isRejected
-            || snapshots.holdsExecution || files.isDamaged
+            || snapshots.holdsExecution || files.isDamaged || awaitsSaveBeforeVersion
+    }
+    /// A new version's migration has to wait for the files that are being saved. If execution came so far, the reactor would wait, and not vote.
+    private var awaitsSaveBeforeVersion: Bool {
+        snapshots.isTaking && files.isUsed && core.learner.committed.versions.machine != execution.followed.machine
     }
     /// The last slot whose state the application has whole.
     public var restoredSlot: UInt64? {

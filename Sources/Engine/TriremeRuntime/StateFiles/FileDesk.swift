@@ -20,6 +20,7 @@ struct FileDesk {
         scrubber = files.map { FileScrubber($0, roundNanoseconds: settings.scrubNanoseconds) }
     }
 
+    var isUsed: Bool { files != nil }
     var isDamaged: Bool { files?.isDamaged == true }
     var hasFormer: Bool { files?.hasFormer == true }
     var bytes: UInt64 { files?.bytes ?? 0 }
@@ -35,7 +36,7 @@ struct FileDesk {
     ///   - fetch: how far this replica is with another member's snapshot.
     /// - Returns: the member that is to order, since this one executes nothing for a while.
     mutating func turn<Device: StorageDevice & ~Copyable>(
-        now: UInt64, keepsFormer: Bool, fetch: FetchPhase, log: borrowing Log<Device>,
+        now: UInt64, keepsFormer: Bool, fetch: FetchPhase, hearsQuorum: Bool, log: borrowing Log<Device>,
         states: inout StateWatch, core: inout ReplicaCore, tally: inout Tally
     ) -> ReplicaID? {
         guard let files else { return nil }
@@ -44,7 +45,9 @@ struct FileDesk {
             sweepAt = now + Self.sweepNanoseconds
             files.removeFiles()
         }
-        if files.donor == nil || fetch != .idle || core.isStranded || Lag.isFar(core) { neededFetchAt = now }
+        if files.donor == nil || fetch != .idle || core.isStranded || Lag.isFar(core) || !hearsQuorum {
+            neededFetchAt = now
+        }
         if now - (neededFetchAt ?? now) > Self.fetchedNanoseconds { files.endFetch() }
         neededFetchAt = neededFetchAt ?? now
         scrubber?.turn(
@@ -55,7 +58,8 @@ struct FileDesk {
                 "\(loss); it is not retried: check the disk (dmesg, smartctl), and start this replica again")
         }
         let others = core.membership.others.subtracting(core.membership.stateless)
-        if let damage = files.takeDamage() {
+        // The snapshot that is being named may do without the damaged file.
+        if fetch != .naming, let damage = files.takeDamage() {
             tally.counters.damagedSnapshots += 1
             guard !others.isEmpty else {
                 tally.failure = EngineFailure(

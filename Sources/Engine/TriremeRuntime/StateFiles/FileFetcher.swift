@@ -84,6 +84,9 @@ final class FileFetcher {
             if counts.written > formerWrites { try Self.value(of: outcome) }
         }
         guard let manifest else { preconditionFailure("no files are being fetched") }
+        guard !files.isDamaged || files.isHealing else {
+            throw StorageError(.interrupted, "damage was found during the fetch")
+        }
         switch step {
         case .planning(let job): if let outcome = job.outcome { plan(manifest, held: try Self.value(of: outcome)) }
         case .pulling: if missing.isEmpty, writes.isEmpty { step = .flushing(files.run { try $0.endFetch(manifest) }) }

@@ -91,7 +91,11 @@ struct BackupFiles {
     {
         let path = path(of: file, in: pool, fingerprint: keys?.newest.fingerprint)
         guard access(path, F_OK) != 0 else { return nil }
-        let writer = try BackupWriter(keys.map { .encrypted(.file(path), $0) } ?? .file(path))
+        let writer: BackupWriter
+        do { writer = try BackupWriter(keys.map { .encrypted(.file(path), $0) } ?? .file(path)) } catch {
+            guard error.sentence.cause == .fileExists else { throw error }
+            return nil
+        }
         try writer.append(Array(file.storedName.utf8))
         return writer
     }

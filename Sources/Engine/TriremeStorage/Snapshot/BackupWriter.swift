@@ -115,6 +115,7 @@ package final class BackupWriter {
         }
         if let name = partial {
             let result = trm_file_rename_new(name, path)
+            if result == -EEXIST { try Backup.checkNew(path) }
             guard result == 0 else { throw StorageError(.io, "\(path) cannot be made (\(reason(result)))") }
             partial = nil
         }
