@@ -38,6 +38,8 @@ struct DiskStateTests {
         return try await raise(1, at: cluster.replicas[0])
     }
 
+    private func size(_ path: String) -> Int { FileManager.default.contents(atPath: path)?.count ?? 0 }
+
     @Test func aStartReopensTheSnapshotAndExecutesEachCommandOnce() async throws {
         let cluster = try await started(members: 1)
         for round: UInt8 in 0..<3 {
@@ -67,6 +69,20 @@ struct DiskStateTests {
         }
         #expect(try await raise(1, at: cluster.replicas[2]) == 2)
         #expect(try StateFolder.damage(in: cluster.directory + "/2") == [])
+        cluster.stop(2)
+        try FileManager.default.removeItem(atPath: cluster.directory + "/2/state")
+        #expect(try StateFolder.damage(in: cluster.directory + "/2") != [])
+    }
+
+    @Test func aStartRemovesAFileWhoseNameIsNoText() async throws {
+        let cluster = try await started(members: 1)
+        cluster.stop(0)
+        let folder = cluster.directory + "/0/state/saving/0"
+        try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
+        let name = (Array(folder.utf8) + [0x2F, 0xE9, 0xFF, 0]).map(CChar.init(bitPattern:))
+        #expect(close(creat(name, 0o600)) == 0)
+        try await cluster.start(0, Self.tables())
+        #expect(try await raise(1, at: cluster.replicas[0]) == 1)
     }
 
     @Test func aBackupHasAllFilesAndAPoolGetsOnlyTheNewOnes() async throws {
@@ -76,6 +92,8 @@ struct DiskStateTests {
         try await replica.backup(to: folder + "/first", pool: folder + "/pool")
         let first = names(folder + "/pool")
         _ = try await raise(1, at: replica)
+        let table = try #require(first.map { "\(folder)/pool/\($0)" }.max { size($0) < size($1) })
+        #expect(truncate(table, 100) == 0)
         try await replica.backup(to: folder + "/second", pool: folder + "/pool")
         #expect(first.count == 2 && names(folder + "/pool").count == 4)
         let _: WrittenBackup = try await replica.backup(to: folder + "/whole")

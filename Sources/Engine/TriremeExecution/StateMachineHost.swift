@@ -271,7 +271,7 @@ package final class StateMachineHost: Application {
         latch.failure.map {
             "the state machine has failed: \(String($0.reason.prefix(1_000)).printable); "
                 + ($0.isDamage && settings.files != nil
-                    ? "start this replica again, and it fetches another member's snapshot"
+                    ? "start this replica again, and it fetches another member's snapshot; a lone member needs its backup"
                     : "remove the cause, and start this replica again")
         }
     }

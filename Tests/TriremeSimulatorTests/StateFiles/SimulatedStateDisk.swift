@@ -74,6 +74,14 @@ final class SimulatedStateDisk: StateDisk, @unchecked Sendable {
         file.flushed = file.bytes
     }
 
+    /// Changes each list of tables, which a start copies, so that it names its second table in the place of the first.
+    func rotLists() {
+        for (name, file) in entries where name.hasPrefix("files/") && (2..<100).contains(file.bytes.count) {
+            file.bytes[0] = file.bytes[1]
+            file.flushed = file.bytes
+        }
+    }
+
     // MARK: A disk
 
     private static func folder(of name: String) -> String {

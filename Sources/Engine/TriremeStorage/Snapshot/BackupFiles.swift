@@ -90,7 +90,11 @@ struct BackupFiles {
         -> BackupWriter?
     {
         let path = path(of: file, in: pool, fingerprint: keys?.newest.fingerprint)
-        guard access(path, F_OK) != 0 else { return nil }
+        if let bytes = try DirectoryEntries.size(of: path) {
+            // A file gets its name only when it is whole, so a short one is damaged.
+            guard bytes < UInt64(file.storedName.utf8.count) + file.length else { return nil }
+            try DirectoryEntries.removeTree(path)
+        }
         let writer: BackupWriter
         do { writer = try BackupWriter(keys.map { .encrypted(.file(path), $0) } ?? .file(path)) } catch {
             guard error.sentence.cause == .fileExists else { throw error }
@@ -131,15 +135,18 @@ struct BackupFiles {
             case .disk(let disk):
                 do { try disk.read(block, into: memory.start) } catch {
                     guard error.code == .damaged else { throw error }
-                    throw StorageError(.io, "\(error), so the backup would be damaged: back up another replica")
+                    throw StorageError(.io, "\(error), so the backup would be damaged: back up another replica. To repair this one, create the empty file \(disk.path(of: StateFolder.damagedName)), and restart it")
                 }
             case .backup(let backup):
                 let (reader, bytes) = (
                     pooled ?? backup, UnsafeMutableRawBufferPointer(rebasing: memory.pages[..<block.bytes])
                 )
-                guard try reader.read(into: bytes) == block.bytes else { throw reader.place.damaged("it ends early") }
-                guard block.matches(memory.start) else {
-                    throw reader.place.damaged("its file \(file.name.debugDescription) does not match its checksum")
+                let isWhole = try reader.read(into: bytes) == block.bytes
+                guard isWhole, block.matches(memory.start) else {
+                    let what = isWhole ? "its file \(file.name.debugDescription) does not match its checksum" : "it ends early"
+                    guard pooled != nil else { throw reader.place.damaged(what) }
+                    throw StorageError(
+                        .damaged, "\(reader.place) in the pool is damaged: \(what); delete it, and take a new backup of the same member")
                 }
             }
             try sink(block, memory.first(block.bytes))

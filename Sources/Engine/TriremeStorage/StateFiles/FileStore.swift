@@ -72,7 +72,7 @@ package final class FileStore: @unchecked Sendable {
         return (names.contains(StateFolder.damagedName), donor.flatMap { Int($0.dropFirst(Self.donorPrefix.count)) })
     }
 
-    /// Has each partition open a snapshot's files. It checks only their lengths, since reading them would cost the whole state.
+    /// Has each partition open a snapshot's files. Of those that it links, this checks only the lengths, since reading them would cost the whole state.
     package func open(_ manifest: FileManifest?, partitions: Int, _ body: Open) throws {
         (coming, whole) = (manifest, [:])
         var found = whole
@@ -94,14 +94,32 @@ package final class FileStore: @unchecked Sendable {
             try disk.link(disk.name(of: file), as: "saved/\(file.partition)/\(file.name)")
             found[file.id] = (file, status)
         }
-        whole = found
         for partition in 0..<partitions {
             let isSaved = found.values.contains { $0.file.partition == partition }
             try body(
                 partition, disk.path(of: "\(work)/\(partition)"), isSaved ? disk.path(of: "saved/\(partition)") : nil)
         }
+        if let manifest { try checkCopied(manifest, statuses: found.mapValues(\.status), into: work, partitions) }
+        whole = found
         for name in try disk.names(in: "") where name == "saved" || name.hasPrefix("work-") && name != work {
             try disk.remove(name)
+        }
+    }
+
+    /// Reads each file that the state machine has not linked ◆. The next snapshot would give a damaged copy new checksums, and nobody would ever know.
+    private func checkCopied(_ manifest: FileManifest, statuses: [UInt128: FileStatus], into work: String, _ partitions: Int) throws(StorageError) {
+        var linked: Set<UInt64> = []
+        for partition in 0..<partitions {
+            for name in try disk.names(in: "\(work)/\(partition)") {
+                if let status = try disk.status(of: "\(work)/\(partition)/\(name)") { linked.insert(status.inode) }
+            }
+        }
+        let memory = BlockMemory(bytes: manifest.blockBytes)
+        for file in manifest.files where statuses[file.id].map({ linked.contains($0.inode) }) != true {
+            for index in file.checksums.indices {
+                try checkGoesOn()
+                try disk.read(manifest.block(index, of: file), into: memory.start)
+            }
         }
     }
 
@@ -141,7 +159,7 @@ package final class FileStore: @unchecked Sendable {
             guard try disk.status(of: disk.name(of: file)) == status else {
                 throw disk.damage(
                     of: file,
-                    "has changed or vanished since a snapshot took it; a state machine must copy a file that changes")
+                    "has changed or vanished since a snapshot took it; let no other program touch that folder, and have the state machine copy each file that it changes")
             }
             known[status.inode] = file
         }

@@ -31,17 +31,16 @@ extension StateFolder {
 
     /// Reads the files of a data directory's snapshot. Returns one sentence for each damaged one.
     package static func damage(in directory: String) throws(StorageError) -> [String] {
-        guard try StateFolder(in: directory).status(of: "") != nil else { return [] }
         var device = try ReadOnlyDirectory(at: directory)
         let pinned = try PinnedSnapshot(of: &device, at: directory)
         defer { extendLifetime(pinned) }
         guard let snapshot = pinned.superblock.snapshot,
-            let file = try device.snapshotFile(snapshot, identity: pinned.superblock.identity)
+            let file = try? device.snapshotFile(snapshot, identity: pinned.superblock.identity)
         else { return [] }
         var (reader, found) = (ManifestReader(level: file.description.cut.versions.level), [String]())
         // The check of the log reports a damaged payload.
         try? device.readSnapshot(file) { (piece, isLast) throws(StorageError) in
-            _ = try reader.take(piece, isLast: isLast)
+            guard try reader.take(piece, isLast: isLast) == nil else { throw StorageError(.interrupted, "no manifest follows") }
         }
         guard let manifest = reader.manifest else { return [] }
         do { try pinned.folder.checkIsUnmarked() } catch { found.append(error.message) }

@@ -35,7 +35,7 @@ struct LogVerify: ParsableCommand {
             }
             if result.isWhole, !files.isEmpty {
                 lines[lines.count - 1] =
-                    "damaged: the state's files; create the empty file \(target.directory)/state/damaged, and the next start fetches another member's snapshot"
+                    "damaged: the state's files; create the empty file \(target.directory)/state/damaged, and the next start fetches another member's snapshot; a lone member needs its backup"
             }
             lines.forEach(Terminal.say)
         }
