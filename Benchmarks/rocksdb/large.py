@@ -59,12 +59,13 @@ class Member:
     def get(self, key: int) -> bytes:
         return subprocess.run([self.store, "ask", self.address, f"get {key:011}"], check=True, stdout=subprocess.PIPE).stdout
 
-    def answers(self) -> bool:
-        """The read is linearizable, so it waits for the replay."""
-        return subprocess.run([self.store, "ask", self.address, "get none"], capture_output=True).returncode == 0
+    def serves(self, slot: int = 0) -> bool:
+        """Whether it is ready, and has executed that slot. A reply would not show that, since a client moves on to another member."""
+        status = self.status()
+        return bool(self.process and status.get("processID") == self.process.pid and status["isReady"] and status["executedSlot"] >= slot)
 
     def status(self) -> Any:
-        return json.loads(subprocess.run([ROOT / ".build/release/trireme", "status", self.data, "--json"], stdout=subprocess.PIPE).stdout)
+        return json.loads(subprocess.run([ROOT / ".build/release/trireme", "status", self.data, "--json"], capture_output=True).stdout or "{}")
 
     def figure(self, file: str, name: str) -> int:
         assert self.process
@@ -82,7 +83,7 @@ def seconds_until(is_done: Callable[[], bool], members: list[Member]) -> float:
                 raise SystemExit(f"member {member.number} has ended with {member.process.returncode}:\n" + output("tail", f"{member.data}.log"))
         if time.monotonic() > began + 1800:
             raise SystemExit("it has taken half an hour:\n" + output("tail", *(f"{member.data}.log" for member in members if member.process)))
-        time.sleep(0.05)
+        time.sleep(0.2)
     return time.monotonic() - began
 
 
@@ -99,14 +100,17 @@ def measure(members: list[Member], load: list[str], work: Path, options: argpars
     (work / "cluster.json").write_text(json.dumps(cluster))
     for member in founders:
         member.start("--format")
-    seconds_until(founders[0].answers, members)
+    seconds_until(founders[0].serves, members)
     began = time.monotonic()
     output(*load)
     row("new keys", f"{keys / (time.monotonic() - began):.0f} a second")
 
     founders[2].kill()
+    last = founders[0].status()["executedSlot"]
     founders[2].start()
-    row("a killed member answers again, with replay", f"after {seconds_until(founders[2].answers, members):.1f} s")
+    row("a killed member serves again, with replay", f"after {seconds_until(lambda: founders[2].serves(last), members):.1f} s")
+
+    half: int = options.mebibytes // 2
 
     def snapshots() -> list[int]:
         return [member.status()["snapshots"] for member in founders]
@@ -117,11 +121,11 @@ def measure(members: list[Member], load: list[str], work: Path, options: argpars
         try:
             before = snapshots()
             new.start("--join")
-            seconds = seconds_until(lambda: new.written_mebibytes() > options.mebibytes // 2, members)
+            seconds = seconds_until(lambda: new.written_mebibytes() > half, members)
             first = new.written_mebibytes()
             new.kill()
             new.start()
-            seconds += seconds_until(new.answers, members)
+            seconds += seconds_until(lambda: new.serves(founders[0].status()["executedSlot"]), members)
             taken = min(after - former for after, former in zip(snapshots(), before))
         finally:
             has_failed = writes.poll() is not None
@@ -129,7 +133,7 @@ def measure(members: list[Member], load: list[str], work: Path, options: argpars
         rates = [int(line) for line in writes.communicate()[0].split()]
     if has_failed:
         raise SystemExit("a write has failed")
-    row("a new member answers", f"after {seconds:.0f} s, and {taken} snapshots of each other member")
+    row("a new member serves", f"after {seconds:.0f} s, and {taken} snapshots of each other member")
     row("it wrote before its kill, and after", f"{first} and {new.written_mebibytes()} MiB")
     row(f"writes meanwhile, of {options.rate} a second", f"{statistics.mean(rates):.0f}, and {min(rates)} in the worst second")
     row("the most resident memory of a member", f"{max(member.figure('status', 'VmHWM') for member in members) >> 10} MiB")
@@ -142,8 +146,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--mebibytes", type=int, default=4096, help="of state")
     parser.add_argument("--cap", type=int, default=512, help="MiB of memory for each member")
-    parser.add_argument("--log", type=int, default=128, help="MiB of log")
-    parser.add_argument("--rate", type=int, default=3000, help="writes a second while a member joins")
+    parser.add_argument("--log", type=int, default=64, help="MiB of log")
+    parser.add_argument("--rate", type=int, default=6000, help="writes a second while a member joins")
     options = parser.parse_args()
     store, load = (output(ROOT / "Examples/RocksDB/build", ROOT / source) for source in ["Examples/RocksDB/main.cpp", "Benchmarks/rocksdb/load.cpp"])
     with tempfile.TemporaryDirectory(prefix="trireme-rocksdb-", dir="/var/tmp") as work:

@@ -45,6 +45,7 @@ start old 1
 says replaced ask 0 "put key1 short"
 ! wait "${PIDS[1]}" && grep -q 'the state machine has failed: Corruption' 1.log || die "rocksdb: the member with a damaged table has not ended"
 start old 1
+eventually 60 test ! -e old/1/state/damaged || die "rocksdb: member 1 has not been healed"
 says short ask 1 "get key1"
 says "whole" "$TRIREME" log verify old/1
 say "a damaged table ends its member, and the next start fetches another member's files"
