@@ -47,7 +47,7 @@ struct ByzantineReferee {
         guard slot <= order.count, order[Int(slot) - 1].id == block.id else {
             return report("disagreement: member \(member.id) executes another block in slot \(slot)")
         }
-        guard scenario.isCalm else { return }
+        guard scenario.isCalm, scenario.distances == nil else { return }
         for batch in block.batches where batch.signed.member == member.id {
             let number = SimulatedService.number(in: batch.signed.payload)
             guard number > 0, case let waited = now - commands[Int(number) - 1].sealedAt, waited > 1_000_000 else {

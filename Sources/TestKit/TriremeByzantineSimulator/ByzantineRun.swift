@@ -12,12 +12,16 @@ package final class ByzantineRun {
         package var fetchedSnapshots: Int = 0
         package var divergences: Int = 0
         package var provenLiars: Int = 0
+        /// Batches with a command: those that were sealed, and the copies that were sent.
+        package var batches: Int = 0
+        package var copies: Int = 0
 
         package init() {}
         package mutating func add(_ other: Counts) {
             (slots, views, crashes) = (slots + other.slots, views + other.views, crashes + other.crashes)
             (lostDisks, fetchedSnapshots) = (lostDisks + other.lostDisks, fetchedSnapshots + other.fetchedSnapshots)
             (divergences, provenLiars) = (divergences + other.divergences, provenLiars + other.provenLiars)
+            (batches, copies) = (batches + other.batches, copies + other.copies)
         }
     }
     private enum Event {
@@ -26,6 +30,7 @@ package final class ByzantineRun {
         case durable(steps: UInt64)
         case snapshotStored
         case start
+        case leave
     }
     private struct Entry {
         let process: Int
@@ -34,8 +39,8 @@ package final class ByzantineRun {
     }
 
     private static let epoch: UInt64 = 1_800_000_000_000_000
-    /// Enough for a few views with the longest timeout, and a recovery over slow disks.
-    private static let progressBound: UInt64 = 15_000_000
+    /// Execution gives way to votes after so long.
+    private static let turnTime: UInt64 = 5_000
 
     package private(set) var counts: Counts = Counts()
     package var violation: String? { referee.violation }
@@ -47,22 +52,26 @@ package final class ByzantineRun {
     @exclusivity(unchecked) private var referee: ByzantineReferee
     @exclusivity(unchecked) private var random: CoreRandom
     @exclusivity(unchecked) private var agenda: Agenda<Entry> = Agenda()
+    @exclusivity(unchecked) private var distances: Distances?
     @exclusivity(unchecked) private var now: UInt64 = 0
     private var isHealed: Bool { now >= scenario.faultsEndAt }
     /// The member that has lost its disk or its state. There is one at most.
     private var victim: SimulatedMember?
-    /// The number of each honest member's last command.
-    private var lastCommands: [Int: UInt64] = [:]
+    /// The number of each honest member's first command after the faults.
+    private var judgedCommands: [Int: UInt64] = [:]
 
     package init(_ scenario: ByzantineScenario, trace: ((String) -> Void)? = nil) {
         (self.scenario, self.trace, referee) = (scenario, trace, ByzantineReferee(scenario))
-        random = CoreRandom(seed: scenario.seed)
+        (random, distances) = (CoreRandom(seed: scenario.seed), scenario.distances)
         let ids = Array(0..<scenario.members) + scenario.liars.filter { $0.value == .twins }.keys.sorted()
         processes = ids.map { SimulatedMember($0, scenario.terms, conduct: scenario.liars[$0], seed: scenario.seed) }
         honest = processes.filter { $0.liar == nil }
         for process in processes.indices {
             processes[process].clockOffset = random.below(50_000)
             schedule(.start, at: process, after: random.below(5_000))
+        }
+        if let (member, from, _) = scenario.absence {
+            agenda.add(Entry(process: member, incarnation: 1, event: .leave), at: from)
         }
         run()
     }
@@ -78,10 +87,8 @@ package final class ByzantineRun {
                 disturb()
                 faultAt += 1 + random.below(2 * scenario.faultInterval)
             } else if now == commandAt {
-                let process = Int(random.below(UInt64(processes.count)))
-                if !isHealed || processes[process].liar != nil {
-                    for _ in 0..<random.oneOf([1, 1, 1, 1, 2, 9]) { submit(at: process) }
-                }
+                let process = scenario.origin ?? Int(random.below(UInt64(processes.count)))
+                for _ in 0..<random.oneOf([1, 1, 1, 1, 2, 9]) { submit(at: process) }
                 commandAt += 1 + random.below(2 * scenario.commandInterval)
             } else if let entry = agenda.pop(), entry.incarnation == processes[entry.process].incarnation {
                 handle(entry.event, at: entry.process)
@@ -108,18 +115,24 @@ package final class ByzantineRun {
 
     private func handle(_ event: Event, at process: Int) {
         let member = processes[process]
+        guard now >= member.busyUntil else { return schedule(event, at: process, after: member.busyUntil - now) }
         switch event {
+        case .leave:
+            crash(process, downtime: scenario.faultsEndAt - now)
+            if scenario.absence?.losesDisk == true { loseDisk(of: member) }
         case .start:
             let state = SimulatedService().snapshot(bytes: scenario.stateBytes)
-            member.start(founding: state, wallClock: wallClock(of: member), salt: random.next())
+            member.start(
+                founding: state, wallClock: wallClock(of: member), salt: random.next(), isNear: distances == nil)
         case .message(let message, let sender):
             trace?("\(now) \(process) gets from \(sender): \(message)")
             guard member.liar?.hears(message, from: sender, send: { send($0, from: process, to: $1) }) != false else {
                 return
             }
-            member.core?.receive(message, from: sender)
+            let isLinkBusy = distances?.isBusy(from: member.id, to: sender, now: now) ?? false
+            member.core?.receive(message, from: sender, isLinkBusy: isLinkBusy)
         case .wake:
-            guard now == member.wakeAt else { return }
+            guard now >= member.wakeAt else { return }
             member.wakeAt = .max
             if member.liar == nil { referee.checkBounds(of: member) }
             member.liar?.act { send($0, from: process, to: $1) }
@@ -158,18 +171,21 @@ package final class ByzantineRun {
             member.storing = snapshot
             schedule(.snapshotStored, at: process, after: random.about(3 * scenario.diskTime))
         }
-        guard case let due = now + max(core.idleTime, 1), due < member.wakeAt else { return }
+        guard case let due = member.busyUntil > now ? member.busyUntil : now + max(core.idleTime, 1),
+            due < member.wakeAt
+        else { return }
         member.wakeAt = due
         schedule(.wake, at: process, after: due - now)
     }
 
     /// Returns whether the core has a new snapshot to tell of.
     private func execute(_ member: SimulatedMember, _ core: ByzantineCore) -> Bool {
-        while let step = core.nextExecutionStep() {
+        while member.busyUntil < now + Self.turnTime, let step = core.nextExecutionStep() {
             switch step {
             case .execute(let block):
                 trace?("\(now) member \(member.id) executes slot \(block.id.slot)")
                 member.service.execute(block)
+                member.busyUntil = max(member.busyUntil, now) + scenario.executionTime
                 if member.liar == nil {
                     referee.note(executed: block, by: member, now: now, wallClock: wallClock(of: member))
                 }
@@ -188,7 +204,8 @@ package final class ByzantineRun {
         let sender = processes[process]
         for (index, target) in processes.enumerated() where target.id == receiver && target.core != nil {
             guard target.side == sender.side || isHealed && sender.liar == nil && target.liar == nil else { continue }
-            var delay = random.about(scenario.delay)
+            if case .batch(let batch) = message, !batch.payload.isEmpty { counts.copies += 1 }
+            guard var delay = delay(of: message, from: sender.id, to: receiver) else { continue }
             if !isHealed, scenario.lossPercent > 0 {
                 if random.below(100) < scenario.lossPercent { continue }
                 if random.below(100) < scenario.lossPercent { delay += random.below(300_000) }
@@ -197,13 +214,19 @@ package final class ByzantineRun {
         }
     }
 
-    @discardableResult private func submit(at process: Int) -> UInt64? {
+    private func delay(of message: Message, from sender: Int, to receiver: Int) -> UInt64? {
+        guard distances != nil else { return random.about(scenario.delay) }
+        return distances?.delay(of: message, from: sender, to: receiver, now: now, &random)
+    }
+
+    private func submit(at process: Int) {
         let member = processes[process]
-        guard let core = member.core, core.maySeal else { return nil }
+        guard let core = member.core, core.maySeal else { return }
         let number = member.liar == nil ? referee.newCommand(of: member.id, now: now) : random.next() >> 1
-        core.seal(SimulatedService.payload(number), asksForSnapshot: random.below(16) == 0)
+        if isHealed, member.liar == nil, judgedCommands[member.id] == nil { judgedCommands[member.id] = number }
+        core.seal(SimulatedService.payload(number), asksForSnapshot: random.below(scenario.backupInterval) == 0)
+        counts.batches += 1
         step(process)
-        return number
     }
 
     // MARK: Faults
@@ -234,42 +257,46 @@ package final class ByzantineRun {
                 return
             }
             crash(process)
-            (member.log, member.hasLostDisk) = (SimulatedLog(), true)
-            referee.noteLostDisk(of: member.id)
-            counts.lostDisks += 1
+            loseDisk(of: member)
         }
     }
 
-    private func crash(_ process: Int) {
+    private func loseDisk(of member: SimulatedMember) {
+        (victim, member.log, member.hasLostDisk) = (member, SimulatedLog(), true)
+        referee.noteLostDisk(of: member.id)
+        counts.lostDisks += 1
+    }
+
+    private func crash(_ process: Int, downtime: UInt64? = nil) {
         let member = processes[process]
         guard member.core != nil else { return }
         trace?("\(now) \(process) crashes")
         count(member)
         member.crash(&random)
         counts.crashes += 1
-        schedule(.start, at: process, after: random.oneOf([1_000, 50_000, 600_000]))
+        schedule(.start, at: process, after: downtime ?? random.oneOf([1_000, 50_000, 600_000]))
     }
 
     // MARK: Progress
 
-    /// Every honest member votes, and has executed a last command of every honest member.
+    /// Every honest member votes, and has executed a command that every honest member has sealed after the faults.
     private func isFinished() -> Bool {
         guard scenario.liars.count <= scenario.terms.faults else { return true }
         for member in honest {
             member.side = 0
             // A forgotten batch may have a higher generation, and end the new one with its commands.
             if member === victim, member.core?.report.isRecovering == true {
-                lastCommands[member.id] = nil
+                judgedCommands[member.id] = nil
                 continue
             }
-            if lastCommands[member.id] == nil { lastCommands[member.id] = submit(at: member.id) }
+            if judgedCommands[member.id] == nil { submit(at: member.id) }
         }
-        let slots = honest.map { lastCommands[$0.id].flatMap(referee.slot) ?? .max }
+        let slots = honest.map { judgedCommands[$0.id].flatMap(referee.slot) ?? .max }
         let reports = honest.map { $0.core?.report }
         if reports.allSatisfy({ $0?.executed.slot ?? 0 >= slots.max() ?? 0 && $0?.isRecovering == false }) {
             return true
         }
-        guard now > scenario.faultsEndAt + Self.progressBound else { return false }
+        guard now > scenario.faultsEndAt + scenario.progressBound else { return false }
         let standing = zip(honest, reports).map { member, report in
             report.map {
                 "member \(member.id) is in view \($0.view), has decided \($0.decidedSlot), executed \($0.executed.slot), and stable \($0.stableSlot)"

@@ -23,20 +23,44 @@ package struct ByzantineScenario: Sendable {
     package let seed: UInt64
     package var members: Int
     package var liars: [Int: Conduct] = [:]
-    /// Nothing goes wrong but the liars, so each honest command has to be answered within a second.
+    /// Nothing goes wrong but the liars. Without distances, each honest command then has to be answered within a second.
     package var isCalm: Bool
     /// Whether the liars leave room for one honest member that loses its disk or its state.
     var hasSpareFault: Bool { liars.count < (members - 1) / 3 }
-    let faultsEndAt: UInt64
+    private(set) var faultsEndAt: UInt64
+    /// After that, every honest member has so long to get a command through. The load goes on meanwhile.
+    ///
+    /// It is enough for a few views with the longest timeout, and a recovery over slow disks.
+    private(set) var progressBound: UInt64 = 15_000_000
     let faultInterval: UInt64
-    let commandInterval: UInt64
+    private(set) var commandInterval: UInt64
+    /// The only member that submits, if there is one.
+    private(set) var origin: Int?
+    /// One in so many commands asks for a snapshot.
+    private(set) var backupInterval: UInt64 = 16
+    /// Of every message, unless the members have ``distances``.
     let delay: UInt64
-    let diskTime: UInt64
-    let lossPercent: UInt64
-    let snapshotIntervalBytes: Int
-    let stateBytes: Int
+    package private(set) var distances: Distances?
+    /// This member is down from then until the faults end.
+    private(set) var absence: (member: Int, from: UInt64, losesDisk: Bool)?
+    private(set) var diskTime: UInt64
+    /// Of one slot. The member's thread does nothing else meanwhile.
+    private(set) var executionTime: UInt64 = 0
+    private(set) var lossPercent: UInt64
+    private(set) var snapshotIntervalBytes: Int
+    private(set) var stateBytes: Int
 
+    /// Few seeds have distances, since each of those takes as long as fifty others.
     package init(seed: UInt64) {
+        switch seed % 200 {
+        case 197: self = .farFirm(seed: seed)
+        case 198: self = .backupsInALoop(seed: seed)
+        case 199: self = .slowLinks(seed: seed)
+        default: self.init(nearSeed: seed)
+        }
+    }
+
+    private init(nearSeed seed: UInt64) {
         var random = CoreRandom(seed: seed &* 0x9E37_79B9 &+ 0xB42A)
         self.seed = seed
         members = random.below(10) == 0 ? 7 : 4
@@ -58,8 +82,61 @@ package struct ByzantineScenario: Sendable {
 
     /// More liars than the protocol allows. Some seeds have to break agreement, or the checker is blind.
     package static func twoTwinsAmongFour(seed: UInt64) -> Self {
-        var scenario = Self(seed: seed)
+        var scenario = Self(nearSeed: seed)
         (scenario.members, scenario.liars, scenario.isCalm) = (4, [0: .twins, 1: .twins], false)
+        return scenario
+    }
+
+    /// Only the liars and the absence disturb it, and only a cluster of seven has a liar beside an absent member.
+    private init(distantSeed seed: UInt64, _ random: inout CoreRandom) {
+        self.init(nearSeed: seed)
+        let absent = Int(random.below(UInt64(members)))
+        liars = liars.filter { $0.key != absent }
+        if random.below(2) == 0 || members == 7, let last = liars.keys.max() { liars[last] = nil }
+        (isCalm, lossPercent, diskTime, executionTime) = (true, 0, 200, random.oneOf([0, 100, 400]))
+        absence = (absent, 400_000, losesDisk: hasSpareFault && random.below(3) == 0)
+    }
+
+    /// The others decide more slots in a round trip to the absent member than any window has.
+    package static func farFirm(seed: UInt64) -> Self {
+        var random = CoreRandom(seed: seed)
+        var scenario = Self(distantSeed: seed, &random)
+        let (far, all) = (scenario.absence?.member, 0..<scenario.members)
+        scenario.distances = Distances(
+            delays: all.map {
+                $0 == far ? random.oneOf([40_000, 80_000, 150_000]) : random.oneOf([100, 100, 100, 1_000])
+            },
+            megabits: all.map { _ in 1_000 }, lossPerMille: random.oneOf([0, 0, 10]), commandBytes: 300)
+        (scenario.commandInterval, scenario.backupInterval) = (4_000, random.oneOf([16, .max]))
+        (scenario.faultsEndAt, scenario.snapshotIntervalBytes) = (random.oneOf([800_000, 2_000_000]), 1 << 20)
+        if scenario.liars.isEmpty { scenario.progressBound = 5_000_000 }
+        return scenario
+    }
+
+    /// A snapshot comes each second, and the absent member's link needs five for one.
+    package static func backupsInALoop(seed: UInt64) -> Self {
+        var random = CoreRandom(seed: seed)
+        var scenario = Self(distantSeed: seed, &random)
+        let (slow, all) = (scenario.absence?.member, 0..<scenario.members)
+        scenario.distances = Distances(
+            delays: all.map { $0 == slow ? 5_000 : 200 }, megabits: all.map { $0 == slow ? 10 : 1_000 },
+            lossPerMille: 0, commandBytes: 300)
+        (scenario.commandInterval, scenario.backupInterval, scenario.stateBytes) = (100_000, 1, 3_200)
+        (scenario.faultsEndAt, scenario.snapshotIntervalBytes, scenario.progressBound) = (
+            3_500_000, 1 << 20, 25_000_000
+        )
+        return scenario
+    }
+
+    /// One member fills its link with large commands. All are 80 ms apart, with 20 Mbit/s and 1 % of loss.
+    package static func slowLinks(seed: UInt64) -> Self {
+        var random = CoreRandom(seed: seed)
+        var scenario = Self(distantSeed: seed, &random)
+        let all = 0..<scenario.members
+        scenario.distances = Distances(
+            delays: all.map { _ in 20_000 }, megabits: all.map { _ in 20 }, lossPerMille: 10, commandBytes: 60_000)
+        (scenario.origin, scenario.absence, scenario.backupInterval) = (scenario.absence?.member, nil, .max)
+        (scenario.commandInterval, scenario.faultsEndAt, scenario.snapshotIntervalBytes) = (20_000, 4_000_000, 1 << 20)
         return scenario
     }
 

@@ -68,6 +68,8 @@ final class SimulatedMember {
     var hasLostDisk: Bool = false
     var storing: Snapshot?
     var wakeAt: UInt64 = .max
+    /// It executes until then.
+    var busyUntil: UInt64 = 0
     var diskFreeAt: UInt64 = 0
     var clockOffset: UInt64 = 0
     /// Members hear each other only on the same side.
@@ -78,9 +80,11 @@ final class SimulatedMember {
         (self.id, self.signer, liar) = (id, signer, conduct.map { Liar($0, as: id, signer, seed: seed) })
     }
 
-    func start(founding state: [UInt8], wallClock: UInt64, salt: UInt64) {
+    /// - Parameter isNear: a low bound on the timeout keeps such runs short.
+    func start(founding state: [UInt8], wallClock: UInt64, salt: UInt64, isNear: Bool) {
         var (settings, contents) = (MemberSettings(me: id), LogContents(signer.keys))
-        (settings.heartbeat, settings.timeoutMaximum, settings.salt) = (35_000, 4 * settings.timeout, salt)
+        (settings.heartbeat, settings.salt) = (35_000, salt)
+        if isNear { settings.timeoutMaximum = 4 * settings.timeout }
         for record in log.records { contents.add(record) }
         // The host's own mark stays until the core's is durable.
         hasLostDisk = hasLostDisk && log.state == nil
