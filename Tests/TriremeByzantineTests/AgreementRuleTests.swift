@@ -85,8 +85,11 @@ import TriremeByzantineSimulator
     }
 
     @Test func aLiarCannotFillTheMemory() {
+        var terms = Scene.terms
+        terms.snapshotIntervalBytes = 2_000
+        let scene = Scene(terms: terms)
         var last = LanePosition(LaneMark(generation: 1))
-        for number in UInt64(1)...32 {
+        for number in UInt64(1)...100 {
             let batch = scene.batch(of: 0, after: last)
             last = batch.position
             scene.receive(.batch(batch.signed), from: 0)
@@ -94,7 +97,8 @@ import TriremeByzantineSimulator
         }
         scene.step(milliseconds: 20)
         #expect(scene.status.held[0].sequence == 16)
-        #expect(scene.core.heldBytes <= 16 * 256 + 8 * 512)
+        let backlog = 2 * 2_000 + 512 + 4 * 16 * (8 + 256)
+        #expect(scene.core.heldBytes <= 16 * 256 + 8 * 512 + backlog)
     }
 
     @Test func aGenerationIsDurableBeforeItsFirstBatch() {

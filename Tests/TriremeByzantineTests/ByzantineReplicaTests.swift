@@ -115,19 +115,48 @@ import TriremeByzantineSimulator
         #expect(!members[1].status.isReady)
     }
 
-    @Test func aClusterThatHasLostTooManyDisksSaysWhatToDo() async throws {
-        let firms = try Firms()
+    @Test func aClusterThatHasLostTooManyDisksSaysWhatToDoAndLosesNothing() async throws {
+        let (firms, successors) = (try Firms(), try Firms())
         var members = try await firms.found(0..<3)
         defer { for member in members { member.stop() } }
-        try await eventually { members[0].status.stableSlot > 0 }
+        try await eventually { members[..<2].allSatisfy { $0.status.stableSlot > 0 } }
+        for _ in 0..<20 { try await members[2].submit(.book(1)) }
         members.removeLast().stop()
         try FileManager.default.removeItem(atPath: firms.folder + "/2")
         for id in 2...3 { members.append(try await firms.start(id, joins: true)) }
         _ = try? await members[0].submit(.book(1), timeout: .seconds(1))
-        try await eventually {
-            members[0].status.stall?.contains("allowStale at the survivor with the highest") == true
+        try await eventually { members[0].status.stall?.contains("allowStale at each survivor") == true }
+        let path = firms.folder + "/backup"
+        let slot = try await members[0].backup(to: path, allowStale: true)
+        let backup = try ByzantineBackup(path: path, of: firms.configuration)
+        try await eventually { members[2].status.stableSlot > 0 }
+        try await members[2].backup(to: path + "2", allowStale: true)
+        let older = try ByzantineBackup(path: path + "2", of: firms.configuration)
+        #expect(backup.isNewer(than: older) && !older.isNewer(than: backup))
+        #expect(backup.slot == slot && slot > members[0].status.stableSlot)
+        #expect(
+            await refusal { try await successors.start(0, First(), format: true, backup: backup) }.contains(
+                "has commands after its snapshot"))
+        members += try await successors.found(0..<3, backup: backup)
+        #expect(try await members[4].query(2) == 20)
+        withExtendedLifetime(successors) {}
+    }
+
+    @Test func backupsDuringAnAbsenceCostNoEvent() async throws {
+        let firms = try Firms()
+        var members = try await firms.found()
+        defer { for member in members { member.stop() } }
+        try await eventually { members[3].status.stableSlot > 0 }
+        let position = try await members[3].queryWithPosition(0).position
+        members[3].stop()
+        for round in 0..<2 {
+            for _ in 0..<20 { try await members[0].submit(.book(1)) }
+            try await members[1].backup(to: "\(firms.folder)/backup\(round)")
         }
-        #expect(try await members[0].backup(to: firms.folder + "/backup", allowStale: true) > 0)
+        members[3] = try await firms.start(3, filter: nil) { $0.timeouts.suspicionMinMilliseconds = 5_000 }
+        #expect(
+            try await members[3].events(after: FeedPosition(position)).prefix(40).reduce(0) { sum, _ in sum + 1 } == 40)
+        try await eventually { members[3].status.members.map(\.executedBytes) == [800, 0, 0, 0] }
     }
 
     @Test func aBackupWithoutAQuorumSaysWhatItLacks() async throws {
@@ -300,6 +329,30 @@ import TriremeByzantineSimulator
         }
     }
 
+    private struct Reporting: ReplicatedService {
+        var total = 0
+        mutating func execute(_ amount: Int, in context: inout Context) -> Int { context.version }
+        func answer(_ factor: Int) -> Int { total * factor }
+    }
+
+    @Test func aMemberMayHaveAnotherQueryAndAnotherNameForItsService() async throws {
+        let firms = try Firms()
+        var members: [ByzantineReplica<First>] = []
+        for id in 0...2 { members.append(try await firms.start(id, First(total: 3), format: true)) }
+        defer { for member in members { member.stop() } }
+        try await members[2].submit(0)
+        members.removeLast().stop()
+        for round in 0..<2 {
+            let changed = try await firms.start(2, Reporting())
+            defer { changed.stop() }
+            #expect(try await changed.query(2) == 6)
+            // All three have to sign it.
+            let path = "\(firms.folder)/backup\(round)"
+            let slot = try await changed.backup(to: path)
+            #expect(try ByzantineBackup(path: path, of: firms.configuration).slot == slot)
+        }
+    }
+
     @Test func membersThatWereFoundedWithOtherStatesSaySo() async throws {
         let firms = try Firms()
         let members = try await [firms.start(0, First(), format: true), firms.start(1, First(total: 1), format: true)]
@@ -314,6 +367,9 @@ import TriremeByzantineSimulator
         defer { for member in upgraded { member.stop() } }
         let old = try await firms.start(3, First(), format: true)
         #expect(try await old.submit(0) == 1)
+        try await eventually { firms.hasLogged("member 3 holds version 2 of the service back") }
+        try await eventually { upgraded[0].status.versionHolders == [3] }
+        #expect(upgraded[0].status.description.contains("holds version 2 back") && old.status.versionHolders == [])
         old.stop()
         #expect(await refusal { try await firms.start(3) }.contains("other types of the service"))
         upgraded.append(try await firms.start(3, Later.First()))

@@ -15,6 +15,25 @@ import TriremeByzantineSimulator
         #expect(counts.views > 0 && counts.lostDisks > 0 && counts.fetchedSnapshots > 0 && counts.provenLiars > 0)
     }
 
+    /// In each of these the far member once stayed behind for good.
+    @Test(arguments: [4, 5, 9] as [UInt64]) func aFarMemberCatchesUpUnderLoad(seed: UInt64) {
+        #expect(ByzantineRun(.farFirm(seed: seed)).violation == nil)
+    }
+
+    @Test func backupsShutNobodyOut() {
+        let runs = (UInt64(2)...7).map { ByzantineRun(.backupsInALoop(seed: $0)) }
+        #expect(runs.allSatisfy { $0.violation == nil })
+        #expect(Set(runs.map(\.counts.fetchedSnapshots)) == [0, 1])
+    }
+
+    @Test(arguments: [2, 3, 4] as [UInt64]) func slowLinksCarryEachBatchOnceUnderOneLeader(seed: UInt64) {
+        var scenario = ByzantineScenario.slowLinks(seed: seed)
+        scenario.liars = [:]
+        let run = ByzantineRun(scenario)
+        #expect(run.violation == nil && run.counts.views == 0)
+        #expect(10 * run.counts.copies <= 11 * (scenario.members - 1) * run.counts.batches)
+    }
+
     /// Otherwise the checker would be blind.
     @Test func twoLiarsAmongFourBreakAgreement() {
         let violations = (UInt64(1)...200).lazy.compactMap { ByzantineRun(.twoTwinsAmongFour(seed: $0)).violation }

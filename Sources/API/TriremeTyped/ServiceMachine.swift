@@ -41,6 +41,7 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
         apply(batch, replies: &replies)
         runtime.member = nil
     }
+    package var refusedCommands: UInt64 { runtime.refusedCommands }
     /// Answers the queries that decode, and refuses the others.
     public func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {
         service.answer(queries, with: runtime, replies: &replies)

@@ -29,6 +29,7 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     package var awaitsMigration: Bool = false
     /// See ``ServiceContext/member``.
     var member: Int?
+    private(set) var refusedCommands: UInt64 = 0
     private var omittedEvents: Int = 0
     @usableFromInline let lookahead: Lookahead<Service>
 
@@ -145,6 +146,7 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     ) {
         replies.substitute(exchange(&participant.committed, with: []), for: batch.context(of: index).position.index)
         replies.write(reply)
+        if reply.isEmpty { refusedCommands += 1 }
     }
 
     /// Emits what the schema in force has of an event, so that members with an older program have the same feed ◆.

@@ -14,11 +14,13 @@ import TriremeByzantineCore
 public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
     /// The service goes to the member's thread, and stays there.
     private struct Sent: @unchecked Sendable { let service: Service }
-    /// Members with other types would decode a liar's command differently. Every signature covers this layout, so its names never change.
+    /// Every signature covers this layout as it was at the founding, so its names never change.
     private struct AllTypes {
         let messages: (Service.Command, Service.Reply, Service.Query, Service.Answer, Service.Event)
         let state: Service
     }
+    /// Members with other ones would execute a command differently. Replies, queries and answers never leave their member.
+    private typealias SharedTypes = (Service.Command, Service.Event, Service)
 
     private let thread: MemberThread
     private let coder: ServiceCoder<Service>
@@ -55,8 +57,7 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
         let (coder, sent) = (try ServiceCoder<Service>(), Sent(service: service))
         let (dataDirectory, versions) = (absolute(dataDirectory), try Self.versions(of: sent.service))
         try Self.check(format: format, joins: joins, backup, for: configuration.clusterID)
-        let layout = (TransactionCoding.wire() as Wire<AllTypes>).typeLayout
-        let types = (TransactionCoding.wire() as Wire<[TypeLayout.Node]>).encode(layout.nodes)
+        let types = EncodedTypes(all: AllTypes.self, shared: SharedTypes.self)
         let setup = try await awayFromTasks {
             configuration.awaitOwnName(of: id) { logger.warning("\($0)") }
             return Result { () throws(TriremeError) in
@@ -67,7 +68,7 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
             configuration, dataDirectory: dataDirectory, logDevice: nil, logger: logger, offersMemory: false)
         for member in setup.configuration.members where IPAddress(member.address) == nil {
             logger.warning(
-                "members: \"\(member.address)\" cannot be looked up, so member \(member.id) is not heard until the next start"
+                "members: \"\(member.address)\" cannot be looked up, so member \(member.id) is not heard until it can"
             )
         }
         let shared = try MemberShare(setup, logger: logger)
@@ -230,40 +231,38 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
 
     /// Has all members take a snapshot, and writes it to a new file once a quorum has signed it. It has every command that was acknowledged before.
     ///
-    /// - Parameter allowStale: writes the newest signed snapshot that this member has, and needs no quorum. It lacks the commands after its slot.
+    /// - Parameter allowStale: needs no quorum. It writes the newest signed snapshot that this member has, and the commands after it that this
+    ///   member has committed to. Another member may have later ones.
     /// - Returns: its slot.
     @discardableResult public func backup(to path: String, allowStale: Bool = false, timeout: Duration = .seconds(120))
         async throws(TriremeError) -> UInt64
     {
         try ByzantineBackup.refuseExisting(path)
-        let snapshot = allowStale ? try await storedSnapshot(timeout: timeout) : try await newSnapshot(timeout: timeout)
-        let terms = shared.setup.terms
-        try await awayFromTasks {
-            Result { () throws(TriremeError) in try ByzantineBackup.write(snapshot, terms, to: path) }
-        }.get()
-        return snapshot.slot
+        let contents = allowStale ? try await storedState(timeout: timeout) : try await newSnapshot(timeout: timeout)
+        try await awayFromTasks { Result { () throws(TriremeError) in try contents.write(to: path) } }.get()
+        return contents.slot
     }
 
-    private func storedSnapshot(timeout: Duration) async throws(TriremeError) -> Snapshot {
+    private func storedState(timeout: Duration) async throws(TriremeError) -> ByzantineBackup.Contents {
         let outcome = try await askForSnapshot(isNew: false, timeout: timeout)
-        guard let snapshot = outcome.snapshot, !snapshot.checkpoint.isFounding else {
+        guard let contents = outcome.backup, !contents.snapshot.checkpoint.isFounding else {
             throw TriremeError(
                 .unavailable, "this member has no signed snapshot, so no backup was written: try another member")
         }
         shared.log(
             .warning,
-            "a stale backup lacks any command after slot \(snapshot.slot), and this member has reached slot \(outcome.position.slot): "
+            "a stale backup lacks any command after slot \(contents.slot), and this member has reached slot \(outcome.position.slot): "
                 + "if a quorum can run again, write a backup without allowStale")
-        return snapshot
+        return contents
     }
 
-    private func newSnapshot(timeout: Duration) async throws(TriremeError) -> Snapshot {
+    private func newSnapshot(timeout: Duration) async throws(TriremeError) -> ByzantineBackup.Contents {
         let end = ContinuousClock.now + timeout
         var outcome = try await askForSnapshot(isNew: true, timeout: timeout)
         let first = outcome.position.slot
         while true {
-            if let snapshot = outcome.snapshot, snapshot.slot >= first, !snapshot.checkpoint.isFounding {
-                return snapshot
+            if let contents = outcome.backup, contents.slot >= first, !contents.snapshot.checkpoint.isFounding {
+                return contents
             }
             // Members ignore a request that comes soon after a snapshot.
             try? await Task.sleep(for: .milliseconds(50))

@@ -9,8 +9,16 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
         public let id: Int
         /// Whether a status has come from it within the last second.
         public let isHeard: Bool
-        /// Whether it says that it takes part in its view, with this member's founding state and nearly its clock.
+        /// Whether it says that it takes part in its view, with this member's founding state and nearly its clock, and is not behind.
         public let isVoting: Bool
+        /// Whether it is heard, and has yet to catch up after its start, or lags by more than two seconds.
+        public let isBehind: Bool
+        /// The newest version of the service that it has told of; 0 if it was never heard.
+        public let newestVersion: Int
+        /// Of its batches that this member has executed since its start.
+        public let executedBytes: UInt64
+        /// Its commands among those that never reached the service, for example since they did not decode.
+        public let refusedCommands: UInt64
         /// The last slot that it says it has decided.
         public let decidedSlot: UInt64
         /// What it has signed that no honest member signs; `nil` without such a proof. Honest members pass proofs on, and store them.
@@ -23,7 +31,7 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
 
     /// The member that tells this.
     public let id: Int
-    /// Whether it hears a quorum of voting members, has a sound state, and is not stalled.
+    /// Whether it hears a quorum of voting members, has a sound state, and is neither behind nor stalled.
     public internal(set) var isReady: Bool = false
     /// Why it has executed nothing for two seconds although commands wait, if that is so.
     public internal(set) var stall: String?
@@ -46,7 +54,7 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
     /// How long a batch may stay undecided now before it complains of the leader.
     public private(set) var timeout: Duration = .zero
     /// Commands of all members, since its start.
-    public internal(set) var executedCommands: UInt64 = 0
+    public private(set) var executedCommands: UInt64 = 0
     /// Snapshots that it has fetched from the others, since its start.
     public private(set) var fetchedSnapshots: UInt64 = 0
     /// How often its state has differed from the one that a quorum has signed, since its start.
@@ -56,9 +64,16 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
 
     /// The members that have provably lied.
     public var liars: [Int] { members.filter { $0.lie != nil }.map(\.id) }
+    /// The members that lack a version of the service which this member has, and so keep it out of force.
+    public var versionHolders: [Int] {
+        guard members.indices.contains(id), members[id].newestVersion > version else { return [] }
+        return members.filter { $0.newestVersion <= version && $0.lie == nil }.map(\.id)
+    }
 
     init(id: Int) { self.id = id }
-    init(_ report: CoreReport, id: Int, quorum: Int) {
+    init(_ report: CoreReport, _ setup: MemberSetup, tallies: [LaneTally], areBehind: [Bool]) {
+        let id = setup.settings.me
+        executedCommands = tallies.reduce(0) { $0 + $1.commands }
         (self.id, view, leader, isRecovering) = (id, report.view, report.leader, report.isRecovering)
         (decidedSlot, executedSlot, stableSlot) = (report.decidedSlot, report.executed.slot, report.stableSlot)
         (version, timeout) = (Int(report.executed.version), .microseconds(report.timeout))
@@ -67,11 +82,14 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
             let isHeard = member.isHeard
             return Member(
                 id: id, isHeard: isHeard,
-                isVoting: isHeard && member.hasBase && !member.hasOtherFounding && !member.hasOtherClock,
+                isVoting: isHeard && member.hasBase && !member.hasOtherFounding && !member.hasOtherClock && !areBehind[id],
+                isBehind: isHeard && areBehind[id],
+                newestVersion: Int(clamping: id == setup.settings.me ? setup.settings.versions.upperBound : member.newestVersion),
+                executedBytes: tallies[id].bytes, refusedCommands: tallies[id].refusedCommands,
                 decidedSlot: member.decidedSlot,
                 lie: member.lie.map(Self.sentence), invalidMessages: member.invalidMessages)
         }
-        isReady = members.count(where: \.isVoting) >= quorum && report.isStateSound && !report.isFetchingSnapshot
+        isReady = members.count(where: \.isVoting) >= setup.terms.quorum && !areBehind[id] && report.isStateSound && !report.isFetchingSnapshot
     }
 
     private static func sentence(_ lie: Lie) -> String {
@@ -83,17 +101,22 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
 
     /// One line for this member, and one for each other.
     public var description: String {
+        let isBehind = members.contains { $0.id == id && $0.isBehind } && members.contains { $0.decidedSlot > executedSlot }
+        let reason = stall ?? (isBehind ? "it catches up" : nil)
         let standing =
             failure.map { "has ended (\($0))" }
             ?? (isRecovering
                 ? "recovers, and counts as faulty"
-                : isReady ? "is ready" : "is not ready" + (stall.map { " (\($0))" } ?? ""))
+                : isReady ? "is ready" : "is not ready" + (reason.map { " (\($0))" } ?? ""))
         let head =
             "member \(id) \(standing): view \(view), leader \(leader), decided \(decidedSlot), executed \(executedSlot), stable \(stableSlot)"
         let others = members.filter { $0.id != id }.map { member in
             "member \(member.id) "
                 + (member.isHeard
-                    ? "\(member.isVoting ? "votes" : "does not vote"), decided \(member.decidedSlot)" : "is not heard")
+                    ? "\(member.isVoting ? "votes" : member.isBehind ? "is behind" : "does not vote"), decided \(member.decidedSlot)" : "is not heard")
+                + ", \(member.executedBytes) bytes executed"
+                + (member.refusedCommands > 0 ? ", \(member.refusedCommands) commands refused" : "")
+                + (versionHolders.contains(member.id) ? ", holds version \(version + 1) back" : "")
                 + (member.invalidMessages > 0 ? ", \(member.invalidMessages) invalid messages" : "")
                 + (member.lie.map { "; it has provably lied: \($0)" } ?? "")
         }
@@ -125,6 +148,10 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
             family(
                 "divergences_total", "Times that this member's state has differed from a quorum's.", own(divergences)),
             family("member_heard", "1 while the member's statuses arrive.", each { $0.isHeard ? 1 : 0 }),
+            family("member_behind", "1 while the member is heard, and has to catch up.", each { $0.isBehind ? 1 : 0 }),
+            family("member_version", "The newest version of the service that the member has.", each { UInt64($0.newestVersion) }),
+            family("member_executed_bytes_total", "Bytes of the member's executed batches.", each(\.executedBytes)),
+            family("member_refused_commands_total", "The member's commands that never reached the service.", each(\.refusedCommands)),
             family("member_lied", "1 once the member has provably lied.", each { $0.lie == nil ? 0 : 1 }),
             family(
                 "invalid_messages_total", "The member's messages that were malformed or falsely signed.",

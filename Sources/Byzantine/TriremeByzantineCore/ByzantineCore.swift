@@ -18,10 +18,17 @@ package final class ByzantineCore {
     @exclusivity(unchecked) private var timer: ViewTimer
     @exclusivity(unchecked) private var voice: Voice
     @exclusivity(unchecked) private var budget: DonorBudget
+    @exclusivity(unchecked) private var roundTrips: RoundTrips
+    @exclusivity(unchecked) private var reports: Reports
+    @exclusivity(unchecked) private var historyFetch: HistoryFetch
     /// This member's newest batch, or the start of its generation.
     private var sealed: LanePosition = LanePosition()
     private var timedView: UInt64
     private var decidedAt: UInt64 = 0
+    /// The last time at which this member was not behind, or was cut off.
+    private var excusedAt: UInt64 = 0
+    /// The last time at which the own awaited batches were still on their way to the others.
+    private var sendingAt: UInt64 = 0
 
     /// - Parameters:
     ///   - snapshot: the stored one, or else the founding state.
@@ -33,28 +40,30 @@ package final class ByzantineCore {
         let (block, state) = (snapshot.checkpoint.block, contents.state ?? VotingState(terms: signer.terms))
         (self.settings, self.signer, timedView) = (settings, signer, state.view)
         ground = Agreement.Ground(
-            tree: BlockTree(root: HeldBlock(block, id: block.id(signer.keys))), lanes: block.cut.map(Lane.init),
+            tree: BlockTree(root: HeldBlock(block, id: block.id(signer.keys)), signer),
+            lanes: block.cut.map(Lane.init),
             peers: Peers(signer.terms, me: settings.me), wallClock: wallClock)
         agreement = Agreement(state, settings, signer)
         checkpoints = Checkpoints(snapshot, me: settings.me, signer)
         (timer, voice, budget) = (ViewTimer(settings), Voice(settings, signer), DonorBudget(settings, signer.terms))
+        (roundTrips, reports, historyFetch) = (
+            RoundTrips(signer.terms), Reports(signer.terms), HistoryFetch(signer.terms)
+        )
+        log.add(.append(.sharedTypes(settings.sharedTypes)))
         beginGeneration(hasLostVotes: hasLostVotes)
         follow(ground.tree.root)
         for block in contents.chain(from: ground.tree.root, to: state.decided) { decide(block) }
         for case let goal? in [state.lock?.claim.block, state.tip] {
             for block in contents.chain(from: ground.tree.root, to: goal) {
                 ground.add(block)
-                // The member waits for these batches again, or the only one that has seen their decision would complain alone.
-                for batch in block.batches where batch.signed.member != me {
-                    ground.lanes[batch.signed.member].add(batch, from: me)
-                }
+                awaitBatches(of: block)
             }
         }
         for lie in contents.lies { ground.peers.note(lie) }
     }
 
     private var me: Int { settings.me }
-    private var terms: ClusterTerms { signer.terms }
+    package var terms: ClusterTerms { signer.terms }
     private var decided: BlockID { ground.tree.root.id }
     /// Beyond this the member neither prepares new blocks nor learns, until a snapshot is stable or its disk has caught up. That bounds its log and its memory ◆.
     private var hasRoom: Bool {
@@ -74,6 +83,12 @@ package final class ByzantineCore {
     package var idleTime: UInt64 { max(min(voice.heartbeatAt, ground.tree.dueAt), timer.now) - timer.now }
     package var isStateSound: Bool { checkpoints.isStateSound }
     package var storedSnapshot: Snapshot { checkpoints.stored }
+    /// From that snapshot to this member's lock.
+    package var logTail: LogTail? {
+        guard let lock = agreement.state.lock else { return nil }
+        let blocks = history.blocks + (ground.path(to: lock.claim.block)?.ready ?? [])
+        return LogTail(blocks, after: storedSnapshot.slot, lock: lock)
+    }
 
     package var report: CoreReport {
         CoreReport(agreement, checkpoints, ground, timer, terms: terms, me: me)
@@ -90,10 +105,9 @@ package final class ByzantineCore {
     package func noteSnapshot(_ state: [UInt8]) { checkpoints.noteSnapshot(state) }
 
     package func noteSnapshotStored() {
-        let former = checkpoints.stored.slot
-        checkpoints.noteStored(ground.peers)
+        checkpoints.noteStored()
         let block = checkpoints.stored.checkpoint.block
-        history.noteSnapshot(at: block.slot, after: former)
+        history.noteSnapshot(at: block.slot, keeping: terms.snapshotIntervalBytes + terms.blockBytes)
         if block.slot > decided.slot { follow(HeldBlock(block, id: block.id(signer.keys))) }
         rewriteLog()
     }
@@ -101,6 +115,7 @@ package final class ByzantineCore {
     /// Appends all that the member needs again, so that the log can drop the rest. The host also calls it when its log has grown.
     package func rewriteLog() {
         log.add(.beginRewrite)
+        log.add(.append(.sharedTypes(settings.sharedTypes)))
         for block in history.blocks where block.id.slot > checkpoints.stored.slot { log.store(block) }
         for lie in ground.peers.lies { log.add(.append(.lie(lie))) }
         log.store(agreement.state, after: agreement.votedBlocks(&ground))
@@ -141,22 +156,25 @@ package final class ByzantineCore {
 
     // MARK: Messages
 
-    /// - Parameter isLinkBusy: earlier messages for that member still wait, so nothing large is repeated.
-    package func receive(_ message: Message, from member: Int, isLinkBusy: Bool = false) {
+    /// - Parameter queued: so many large messages for that member are still on their way.
+    package func receive(_ message: Message, from member: Int, queued: Int = 0) {
         precondition(member != me && (0..<terms.members).contains(member), "the host names the sender")
-        if !isMuted(member), !take(message, from: member, isLinkBusy: isLinkBusy) { noteInvalid(from: member) }
+        if !isMuted(member), !take(message, from: member, queued: queued) { noteInvalid(from: member) }
     }
 
     /// Returns false for what no honest member sends.
-    private func take(_ message: Message, from member: Int, isLinkBusy: Bool) -> Bool {
+    private func take(_ message: Message, from member: Int, queued: Int) -> Bool {
         switch message {
-        case .status(let status): return take(status, from: member, isLinkBusy: isLinkBusy)
+        case .status(let status): return take(status, from: member, queued: queued)
         case .batch(let batch): return take(batch, from: member)
         case .propose(let view, let block):
             guard block.cut.count == terms.members else { return false }
             let held = HeldBlock(block, id: block.id(signer.keys))
             if agreement.note(proposal: held.id, view: view, from: member) || ground.tree.wants(held.id) {
                 ground.add(held)
+            }
+            if block.slot > decided.slot + ClusterTerms.prepareWindow {
+                ground.tree.backlog.add(block, id: held.id, from: member)
             }
         case .block(let block):
             guard block.cut.count == terms.members else { return false }
@@ -174,24 +192,52 @@ package final class ByzantineCore {
                 voice.send(.batch(batch.signed), to: [member])
             }
         case .stable(let stable): return checkpoints.note(stable)
-        case .fetchPieces(let root, let first):
-            budget.note(DonorBudget.PieceRequest(member: member, root: root, first: first))
+        case .fetchPieces, .fetchFewPieces, .fetchHistory: budget.note(request: message, of: member)
         case .piece(let piece): return checkpoints.note(piece, from: member)
         case .lie(let lie): return (0..<terms.members).contains(lie.member) && note(lie)
+        case .ping(let time): voice.send(.pong(time), to: [member])
+        case .pong(let time): roundTrips.note(pong: time, from: member, now: timer.now)
+        case .decided(let first, let hashes):
+            reports.note(hashes, from: first, of: member)
+            historyFetch.note(count: hashes.count, from: first, of: member)
+        case .history(let blocks, let batches): return take(blocks, batches, from: member)
         }
         return true
+    }
+
+    private func take(_ blocks: [Block], _ batches: [SignedBatch], from member: Int) -> Bool {
+        guard blocks.allSatisfy({ $0.cut.count == terms.members }), batches.allSatisfy(isWellFormed) else {
+            return false
+        }
+        let bytes = batches.reduce(blocks.count * HeldBlock.overheadBytes) {
+            $0 + $1.payload.count + Batch.overheadBytes
+        }
+        guard historyFetch.take(bytes: bytes, from: member, now: timer.now) else { return true }
+        for block in blocks where block.slot > decided.slot {
+            ground.tree.backlog.add(block, id: block.id(signer.keys), from: member)
+        }
+        for signed in batches where signed.mark > ground.lanes[signed.member].decided.mark {
+            ground.tree.backlog.add(Batch(signed, signer.keys), isChecked: false, from: member)
+        }
+        return true
+    }
+
+    private func isWellFormed(_ signed: SignedBatch) -> Bool {
+        (0..<terms.members).contains(signed.member) && signed.payload.count <= terms.batchBytes
+            && signed.mark.generation > 0 && signed.mark.sequence > 0
     }
 
     private func block(_ id: BlockID) -> HeldBlock? {
         history[id.slot].flatMap { $0.id == id ? $0 : nil } ?? ground.tree[id]
     }
 
-    private func take(_ status: Status, from member: Int, isLinkBusy: Bool) -> Bool {
+    private func take(_ status: Status, from member: Int, queued: Int) -> Bool {
         guard status.held.count == terms.members, status.reported.count <= Status.reportedSlots,
             status.heldSnapshots.count <= 3, status.prepare.map({ $0.claim.kind == .prepare }) != false,
             status.checkpoint.map({ checkpoints.note($0, of: member) }) != false
         else { return false }
         ground.peers.note(status, of: member, now: timer.now, wallClock: ground.wallClock)
+        reports.note(status.reported, from: status.reportedFrom, of: member)
         if let prepare = status.prepare {
             // A leader's prepare repeats its proposal.
             _ = agreement.note(proposal: prepare.claim.block, view: prepare.claim.round, from: member)
@@ -200,7 +246,7 @@ package final class ByzantineCore {
             }
         }
         if ground.peers.takeTurnToHelp(member, now: timer.now, retry: timer.retry) {
-            help(member, status, isLinkBusy: isLinkBusy)
+            help(member, status, queued: queued)
         }
         return true
     }
@@ -208,20 +254,20 @@ package final class ByzantineCore {
     /// Only its origin can sign a batch ◆, so no leader can forge a command.
     private func take(_ signed: SignedBatch, from sender: Int) -> Bool {
         let (member, mark) = (signed.member, signed.mark)
-        guard (0..<terms.members).contains(member), signed.payload.count <= terms.batchBytes, mark.generation > 0,
-            mark.sequence > 0
-        else { return false }
+        guard isWellFormed(signed) else { return false }
         let known =
             mark > ground.lanes[member].decided.mark ? ground.lanes[member][mark] : history.batch(mark, of: member)
         let mayProveFork =
             known != nil && known?.signed.signature != signed.signature && ground.peers.lie(of: member) == nil
         // The own lane has only what this start has sealed.
         let isTaken = member != me && ground.lanes[member].hasRoom(for: signed)
-        guard isTaken || mayProveFork || ground.tree.wants(mark, of: member) else { return true }
+        let isEarly = !isTaken && member == sender && known == nil && mark > ground.lanes[member].tip.mark
+        guard isTaken || isEarly || mayProveFork || ground.tree.wants(mark, of: member) else { return true }
         let batch = Batch(signed, signer.keys)
         guard signer.isValid(batch.claim, by: member) else { return false }
         if let known, known.position != batch.position { _ = note(Lie(of: member, known.claim, batch.claim)) }
         if isTaken { ground.lanes[member].add(batch, from: sender) }
+        if isEarly { ground.tree.backlog.add(batch, isChecked: true, from: sender) }
         ground.tree.offer(batch, from: sender, ground.lanes)
         return true
     }
@@ -236,14 +282,8 @@ package final class ByzantineCore {
     }
 
     /// Repeats what a member's status shows it to lack.
-    private func help(_ member: Int, _ status: Status, isLinkBusy: Bool) {
-        // Passing a batch on gives every honest member a reason to complain of a leader that censors it ◆.
-        for lane in ground.lanes.indices where lane != member && !isLinkBusy {
-            guard ground.lanes[lane].waited(now: timer.now) >= timer.retry else { continue }
-            for batch in ground.lanes[lane].awaitedBatches(after: status.held[lane]) {
-                voice.send(.batch(batch.signed), to: [member])
-            }
-        }
+    private func help(_ member: Int, _ status: Status, queued: Int) {
+        passBatches(to: member, status, queued: queued)
         if !status.hasBase, status.view == agreement.state.view {
             if let lock = agreement.state.lock, lock.claim.round == status.view {
                 voice.send(.lock(lock), to: [member])
@@ -259,13 +299,29 @@ package final class ByzantineCore {
         for lie in ground.peers.lies where status.liars >> lie.member & 1 == 0 { voice.send(.lie(lie), to: [member]) }
     }
 
+    /// Passing a batch on gives every honest member a reason to complain of a leader that censors it ◆.
+    private func passBatches(to member: Int, _ status: Status, queued: Int) {
+        let wait = timer.retry + timer.spread
+        guard ground.peers.passedBatchesAt(member).map({ timer.now - $0 >= wait }) != false else { return }
+        // What the member lacks of the own lane may be in that queue.
+        for lane in ground.lanes.indices where lane != member && queued < (lane == me ? 1 : ClusterTerms.laneWindow) {
+            guard ground.lanes[lane].waited(now: timer.now) >= wait else { continue }
+            for batch in ground.lanes[lane].awaitedBatches(after: status.held[lane]) {
+                voice.send(.batch(batch.signed), to: [member])
+                ground.peers.notePassedBatches(to: member, now: timer.now)
+            }
+        }
+    }
+
     // MARK: A step
 
     /// - Parameter now: of a clock that never goes back.
     package func advance(now: UInt64, wallClock: UInt64) {
         timer.advance(to: now)
         budget.advance(to: timer.now)
-        ground.wallClock = wallClock
+        roundTrips.advance(to: timer.now, ground.peers) { voice.send(.ping(timer.now), to: [$0]) }
+        timer.roundTrip = roundTrips.toQuorum
+        (ground.wallClock, ground.spread) = (wallClock, timer.spread)
         ground.tree.beginStep(wallClock: wallClock)
         castDurableVotes()
         agreement.lock(&ground)
@@ -279,9 +335,13 @@ package final class ByzantineCore {
             voice.send(.propose(view: agreement.state.view, block), to: ground.peers.others)
         }
         agreement.prepare(&ground, hasRoom: hasRoom, timeout: timer.timeout)
-        for member in agreement.takeOffenders() { noteInvalid(from: member) }
-        exchangeSnapshots()
+        for member in agreement.takeOffenders() + exchange(&ground.tree.backlog.offenders, with: []) {
+            noteInvalid(from: member)
+        }
+        catchUp()
+        answerRequests()
         let voted = agreement.votedBlocks(&ground)
+        for block in voted { awaitBatches(of: block) }
         if log.isDue(agreement.state, forDecision: checkpoints.isDue || timer.now - decidedAt >= settings.heartbeat) {
             log.store(agreement.state, after: voted)
         }
@@ -289,15 +349,51 @@ package final class ByzantineCore {
         voice.sendStatus(now: timer.now, decided: decided.slot, checkpoints, ground, history)
     }
 
-    private func exchangeSnapshots() {
-        checkpoints.review(decidedSlot: decided.slot, isStalled: timer.now - decidedAt > timer.timeout, ground.peers)
-        if let (request, donor) = checkpoints.request(now: timer.now, timeout: timer.timeout) {
+    /// A member waits for all that it has voted for, also from its log or its backlog. Else the only one that has seen the decision would complain alone.
+    private func awaitBatches(of block: HeldBlock) {
+        for lane in ground.lanes.indices where lane != me && block.block.cut[lane].mark > ground.lanes[lane].tip.mark {
+            for batch in block.gathered[lane].reversed() { ground.lanes[lane].add(batch, from: me) }
+        }
+    }
+
+    private func catchUp() {
+        let needsHistory = hasRoom && !checkpoints.isFetching && ground.peers.areAhead(of: decided.slot)
+        historyFetch.request(
+            after: decided.slot, from: needsHistory ? ground.peers.farAhead(of: decided.slot) : [], reports, timer
+        ) {
+            voice.send($0, to: [$1])
+        }
+        // A snapshot has no events, so the member waits longer while the next block seems to be on its way.
+        let (now, timeout) = (timer.now, timer.timeout)
+        if !ground.peers.areAhead(of: decided.slot) || !ground.peers.areHeard(since: now - min(now, settings.timeout)) {
+            excusedAt = now
+        }
+        var isOnItsWay: Bool { historyFetch.isPromising(timer) || ground.peers.report(slot: decided.slot + 1) }
+        let isStalled =
+            now - decidedAt > timeout && (!hasRoom || !isOnItsWay || now - max(decidedAt, excusedAt) > 8 * timeout)
+        checkpoints.review(decidedSlot: decided.slot, isStalled: isStalled, ground.peers)
+        if let (request, donor) = checkpoints.request(now: timer.now, timeout: timer.timeout, ground.peers) {
             voice.send(request, to: [donor])
         }
-        budget.answerPieceRequests { request in
-            let pieces = checkpoints.pieces(of: request.root, from: request.first)
-            for piece in pieces { voice.send(.piece(piece), to: [request.member]) }
-            return pieces.count * terms.batchBytes
+    }
+
+    private func answerRequests() {
+        checkpoints.dropUnwanted(ground.peers, history)
+        budget.answerRequests { request, member in
+            func sendPieces(of root: Hash, from first: Int, count: Int) -> Int {
+                let pieces = checkpoints.pieces(of: root, from: first, count: count)
+                for piece in pieces { voice.send(.piece(piece), to: [member]) }
+                return pieces.count * terms.batchBytes
+            }
+            switch request {
+            case .fetchPieces(let root, let first): return sendPieces(of: root, from: first, count: .max)
+            case .fetchFewPieces(let root, let first, let count): return sendPieces(of: root, from: first, count: count)
+            case .fetchHistory(let first, let bytes, let withBlocks):
+                return history.sendRun(from: first, bytes: min(bytes, terms.runBytes), withBlocks: withBlocks) {
+                    voice.send($0, to: [member])
+                }
+            default: preconditionFailure("only requests wait for the budget")
+            }
         }
     }
 
@@ -308,7 +404,7 @@ package final class ByzantineCore {
         if let prepare = news.prepare { _ = agreement.note(prepare: prepare, of: me) }
         guard let message = news.viewChange else { return }
         let leader = terms.leader(of: durable.view)
-        if leader == me { _ = take(message, from: me, isLinkBusy: false) } else { voice.send(message, to: [leader]) }
+        if leader == me { _ = take(message, from: me, queued: 0) } else { voice.send(message, to: [leader]) }
     }
 
     private func learnDecisions() {
@@ -330,11 +426,17 @@ package final class ByzantineCore {
     /// The next blocks that other members report as decided, as far as they are here.
     private func reportedBlocks() -> ArraySlice<HeldBlock> {
         guard ground.peers.areAhead(of: decided.slot) else { return [] }
-        var (goal, sources, isUnbroken) = (decided, BlockTree.Sources(), true)
+        // A run of history is on its way to a member that is far behind.
+        let delay = ground.peers.farAhead(of: decided.slot).count > terms.faults ? timer.retry : 0
+        var (goal, isUnbroken, isFirst) = (decided, true, true)
+        var sources = BlockTree.Sources(delay: max(delay, timer.spread), blockDelay: delay)
         for slot in decided.slot + 1...decided.slot + UInt64(Status.reportedSlots) {
-            guard let (id, reporters) = ground.peers.reportedBlock(at: slot) else { break }
-            isUnbroken = ground.tree.hold(id, BlockTree.Sources(members: reporters)) != nil && isUnbroken
+            // A later block vouches for those whose reports were lost.
+            guard let (id, reporters) = reports.block(at: slot) else { if isFirst { continue } else { break } }
+            isUnbroken =
+                ground.tree.hold(id, BlockTree.Sources(members: reporters, blockDelay: delay)) != nil && isUnbroken
             if isUnbroken { (goal, sources.members) = (id, reporters) }
+            isFirst = false
         }
         return ground.path(to: goal, sources)?.ready ?? []
     }
@@ -343,12 +445,14 @@ package final class ByzantineCore {
         precondition(block.block.parent == decided.hash, "a decided block does not follow the one before")
         history.append(block)
         budget.noteDecided(bytes: block.weight)
+        historyFetch.noteDecided(bytes: block.weight)
         log.store(block)
         follow(block)
     }
 
     private func follow(_ block: HeldBlock) {
         ground.tree.decide(block)
+        reports.noteDecided(block.id.slot)
         for lane in ground.lanes.indices { ground.lanes[lane].decide(block.block.cut[lane]) }
         agreement.noteDecided(block, &ground)
         decidedAt = timer.now
@@ -364,7 +468,13 @@ package final class ByzantineCore {
             || ground.peers.areAhead(of: decided.slot + (checkpoints.isFetching ? 0 : ClusterTerms.slotWindow))
         for lane in ground.lanes.indices {
             if isExcused { ground.lanes[lane].restartWait() }
-            if ground.lanes[lane].waited(now: timer.now) > timer.timeout { agreement.complain() }
+            var waited = ground.lanes[lane].waited(now: timer.now)
+            if lane == me, let mark = ground.lanes[me].awaitedMark {
+                // The time on its own link is not the leader's fault.
+                if !ground.peers.hold(mark, of: me) { sendingAt = timer.now }
+                waited = min(waited, timer.now - sendingAt)
+            }
+            if waited > timer.timeout { agreement.complain() }
         }
     }
 }

@@ -5,6 +5,8 @@ package struct CoreReport: Sendable {
         /// `nil` while nothing has come.
         package let silentMicroseconds: UInt64?
         package let decidedSlot: UInt64
+        /// Of the service, as it has told last; 0 while nothing has come.
+        package let newestVersion: UInt64
         package let hasBase: Bool
         package let isRecovering: Bool
         /// It is so far from this member's that neither votes for the other's proposals.
@@ -54,6 +56,7 @@ package struct CoreReport: Sendable {
             return Member(
                 silentMicroseconds: member == me ? 0 : peers.heardAt(member).map { timer.now - $0 },
                 decidedSlot: member == me ? state.decided.slot : peers[member]?.decidedSlot ?? 0,
+                newestVersion: peers[member]?.newestVersion ?? 0,
                 hasBase: member == me ? state.tip != nil : peers[member]?.hasBase ?? false,
                 isRecovering: isRecovering,
                 hasOtherClock: peers.hasOtherClock(member, wallClock: ground.wallClock),

@@ -2,12 +2,6 @@
 
 /// A member gets four shares in a timeout, and twice what is decided meanwhile. So an honest one catches up at any load.
 struct DonorBudget {
-    struct PieceRequest {
-        let member: Int
-        let root: Hash
-        let first: Int
-    }
-
     /// With this, a fetch outruns a liar's requests for newer snapshots at any settings.
     private static let leastBytesPerMicrosecond: Int = 20
 
@@ -17,7 +11,7 @@ struct DonorBudget {
     private var debts: [Int]
     private var paidAt: UInt64 = 0
     /// The newest one of each member. It waits, since a refusal would cost an honest member a whole timeout.
-    private var pieceRequests: [PieceRequest] = []
+    private var requests: [(member: Int, message: Message)] = []
 
     init(_ settings: MemberSettings, _ terms: ClusterTerms) {
         shareBytes = SnapshotFetch.piecesAtOnce * (terms.batchBytes + Batch.overheadBytes)
@@ -41,17 +35,21 @@ struct DonorBudget {
         return true
     }
 
-    mutating func note(_ request: PieceRequest) {
-        pieceRequests.removeAll { $0.member == request.member }
-        pieceRequests.append(request)
+    mutating func note(request: Message, of member: Int) {
+        requests.removeAll { $0.member == member }
+        requests.append((member, request))
     }
 
-    /// Answers the requests for pieces whose members have room.
+    /// Answers the requests for pieces and for history whose members have room.
     ///
     /// - Parameter answer: returns how many bytes it has sent.
-    mutating func answerPieceRequests(_ answer: (PieceRequest) -> Int) {
-        for request in exchange(&pieceRequests, with: []) {
-            if debts[request.member] < shareBytes { debts[request.member] += answer(request) } else { note(request) }
+    mutating func answerRequests(_ answer: (Message, _ member: Int) -> Int) {
+        for (member, request) in exchange(&requests, with: []) {
+            if debts[member] < shareBytes {
+                debts[member] += answer(request, member)
+            } else {
+                note(request: request, of: member)
+            }
         }
     }
 }

@@ -16,6 +16,16 @@ package enum Message: Sendable {
     case fetchPieces(root: Hash, first: Int)
     case piece(SnapshotPiece)
     case lie(Lie)
+
+    // Only a member with ``Status/hasVersion2`` gets these. An earlier release would take them for malformed.
+    /// With the sender's clock, which the answer repeats.
+    case ping(UInt64)
+    case pong(UInt64)
+    /// Asks for the decided slots from this one on, until they have so many bytes. The next two cases answer it.
+    case fetchHistory(from: UInt64, bytes: Int, withBlocks: Bool)
+    case decided(from: UInt64, [Hash])
+    case history([Block], [SignedBatch])
+    case fetchFewPieces(root: Hash, first: Int, count: Int)
 }
 
 /// A member sends it with each vote, and with each heartbeat. So no vote needs to be repeated by itself.
@@ -31,7 +41,7 @@ package struct Status: Equatable, Sendable {
     package var prepare: SignedClaim?
     package var commit: BlockID?
     package var decidedSlot: UInt64 = 0
-    /// The decided blocks that the receiver lacks, from ``reportedFrom`` on.
+    /// The decided blocks that the receiver lacks, from ``reportedFrom`` on. One that asks for its history gets the newest ones.
     package var reportedFrom: UInt64 = 0
     package var reported: [Hash] = []
     /// For each lane, the last batch that the sender holds.
@@ -48,8 +58,14 @@ package struct Status: Equatable, Sendable {
     package var isRecovering: Bool = false
     package var wallClock: UInt64 = 0
     package var newestVersion: UInt64 = 0
-    /// One bit for each member against which the sender has a proof.
+    /// One bit for each member against which the sender has a proof. The highest is ``hasVersion2``, since no field can be added.
     package var liars: UInt8 = 0
+
+    /// Whether the sender knows the messages of the protocol's second version.
+    package var hasVersion2: Bool {
+        get { liars & 0x80 != 0 }
+        set { liars = liars & 0x7F | (newValue ? 0x80 : 0) }
+    }
 
     package init() {}
 }
@@ -60,6 +76,8 @@ package enum Record: Sendable {
     case block(Block)
     case state(VotingState)
     case lie(Lie)
+    /// See ``MemberSettings/sharedTypes``.
+    case sharedTypes(Hash)
 }
 
 /// The host does these in order, and counts each as one step of ``ByzantineCore/noteDurable(steps:)``.

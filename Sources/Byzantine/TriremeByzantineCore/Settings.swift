@@ -19,7 +19,7 @@ package struct ClusterTerms: Equatable, Sendable {
     package var members: Int
     /// Of the cluster's ID and the members' public keys.
     package var identity: Hash
-    /// Of the service's types.
+    /// Of all the service's types, as they were at the founding.
     package var types: Hash
     /// Most bytes of a batch's commands, and the bytes of a snapshot's piece.
     package var batchBytes: Int
@@ -38,6 +38,13 @@ package struct ClusterTerms: Equatable, Sendable {
     package var quorum: Int { 2 * faults + 1 }
     package func leader(of view: UInt64) -> Int { Int(view % UInt64(members)) }
 
+    /// Most bytes of one block with its batches.
+    var blockBytes: Int {
+        HeldBlock.overheadBytes + members * Int(Self.laneWindow) * (batchBytes + Batch.overheadBytes)
+    }
+    /// A member that catches up asks for so many bytes of history at once. That is as many frames as a request for pieces takes.
+    var runBytes: Int { min(snapshotIntervalBytes, 2_000_000) }
+
     package var words: [UInt64] {
         [members, batchBytes, snapshotIntervalBytes].map { UInt64(truncatingIfNeeded: $0) } + identity.words
             + types.words
@@ -49,7 +56,7 @@ package struct MemberSettings: Sendable {
     package let me: Int
     /// The versions of the service that this program has.
     package var versions: ClosedRange<UInt64> = 1...1
-    /// How long a batch may stay undecided before the member complains. Each change of view doubles that for a while.
+    /// How long a batch may stay undecided before the member complains. Distance raises it, and each change of view doubles it for a while.
     package var timeout: UInt64 = 150_000
     package var timeoutMaximum: UInt64 = 30_000_000
     package var heartbeat: UInt64 = 20_000
@@ -57,6 +64,8 @@ package struct MemberSettings: Sendable {
     package var windowBatches: Int = Int(ClusterTerms.laneWindow / 2)
     /// Random. It makes this start's batches unlike those of any other, even of one that has the same generation.
     package var salt: UInt64 = 0
+    /// Of those types that members must have alike. The log has it, so that a later start may have other queries.
+    package var sharedTypes: Hash = .zero
 
     package init(me: Int) { self.me = me }
 }

@@ -1,6 +1,9 @@
 // What a member tells the others. It signs a vote only once that is durable.
 
 struct Voice {
+    /// A member that is far behind gets so many of the newest slots with each status. So a lost status leaves no gap.
+    private static let newestSlots: UInt64 = 4
+
     private let settings: MemberSettings
     private let signer: Signer
     private var outbox: [ByzantineCore.Outgoing] = []
@@ -55,14 +58,19 @@ struct Voice {
         guard durable != nil else { return }
         (status.decidedSlot, status.held, status.liars) = (decided, ground.lanes.map(\.tip.mark), ground.peers.liars)
         (status.stableSlot, status.checkpoint) = (checkpoints.newestStable.slot, checkpoints.ownClaim)
-        (status.heldSnapshots, status.wantedSnapshot) = (checkpoints.heldSlots, checkpoints.wantedSlot)
+        (status.wantedSnapshot, status.hasVersion2) = (checkpoints.wantedSlot, true)
         (status.founding, status.wallClock) = (checkpoints.founding, ground.wallClock)
         status.isRecovering = durable?.isRecovering == true
         for member in ground.peers.others {
             var status = status
-            if let known = ground.peers[member]?.decidedSlot, known < decided, history[known + 1] != nil {
-                status.reportedFrom = known + 1
-                status.reported = (known + 1...decided).prefix(Status.reportedSlots).compactMap { history[$0]?.id.hash }
+            status.heldSnapshots = checkpoints.heldSlots(wanted: ground.peers[member]?.wantedSnapshot)
+            if let known = ground.peers[member]?.decidedSlot, known < decided {
+                // What a distant member has told of itself is many slots old, so the slots after that would come too late.
+                let isFar = decided - known > Status.reportedSlots && ground.peers[member]?.hasVersion2 == true
+                if case let first = (isFar ? decided - Self.newestSlots : known) + 1, history[first] != nil {
+                    status.reportedFrom = first
+                    status.reported = (first...decided).prefix(Status.reportedSlots).compactMap { history[$0]?.id.hash }
+                }
             }
             send(.status(status), to: [member])
         }

@@ -110,10 +110,17 @@ struct ByzantineReferee {
                 report("member \(id) hides its commit to slot \(commit.slot) from view \(view)")
             }
             votes[id].leftBefore = max(votes[id].leftBefore, view)
+        case .batch(let batch): check(batch, from: member)
+        case .history(_, let batches): for batch in batches { check(batch, from: member) }
         case .lie(let lie) where scenario.liars[lie.member] == nil:
             report("member \(id) has a proof against the honest member \(lie.member)")
         default: break
         }
+    }
+
+    /// Its receiver would take an honest member for a liar.
+    private mutating func check(_ batch: SignedBatch, from member: SimulatedMember) {
+        if batch.signature == Signature(.zero, .zero) { report("member \(member.id) passes on a false signature") }
     }
 
     private mutating func note(prepare claim: Claim, by member: SimulatedMember) {
@@ -139,8 +146,9 @@ struct ByzantineReferee {
     // MARK: Bounds
 
     mutating func checkBounds(of member: SimulatedMember) {
-        // Five intervals between snapshots, and a few windows of every lane.
-        let bound = 5 * scenario.snapshotIntervalBytes + 6 * scenario.members * 16 * 300 + 64 * 512
+        // Five intervals between snapshots, a few windows of every lane, and each member's backlog.
+        let (interval, window) = (scenario.snapshotIntervalBytes, scenario.members * 16 * 300)
+        let bound = 5 * interval + 6 * window + 64 * 512 + (scenario.members - 1) * (2 * interval + window)
         if let bytes = member.core?.heldBytes, bytes > bound { report("member \(member.id) holds \(bytes) bytes") }
     }
 }

@@ -129,8 +129,8 @@ package final class ByzantineRun {
             guard member.liar?.hears(message, from: sender, send: { send($0, from: process, to: $1) }) != false else {
                 return
             }
-            let isLinkBusy = distances?.isBusy(from: member.id, to: sender, now: now) ?? false
-            member.core?.receive(message, from: sender, isLinkBusy: isLinkBusy)
+            let queued = distances?.queuedCount(from: member.id, to: sender, now: now) ?? 0
+            member.core?.receive(message, from: sender, queued: queued)
         case .wake:
             guard now >= member.wakeAt else { return }
             member.wakeAt = .max
@@ -205,6 +205,7 @@ package final class ByzantineRun {
         for (index, target) in processes.enumerated() where target.id == receiver && target.core != nil {
             guard target.side == sender.side || isHealed && sender.liar == nil && target.liar == nil else { continue }
             if case .batch(let batch) = message, !batch.payload.isEmpty { counts.copies += 1 }
+            if case .history(_, let batches) = message { counts.copies += batches.count { !$0.payload.isEmpty } }
             guard var delay = delay(of: message, from: sender.id, to: receiver) else { continue }
             if !isHealed, scenario.lossPercent > 0 {
                 if random.below(100) < scenario.lossPercent { continue }

@@ -122,9 +122,9 @@ package struct ByzantineScenario: Sendable {
             delays: all.map { $0 == slow ? 5_000 : 200 }, megabits: all.map { $0 == slow ? 10 : 1_000 },
             lossPerMille: 0, commandBytes: 300)
         (scenario.commandInterval, scenario.backupInterval, scenario.stateBytes) = (100_000, 1, 3_200)
-        (scenario.faultsEndAt, scenario.snapshotIntervalBytes, scenario.progressBound) = (
-            3_500_000, 1 << 20, 25_000_000
-        )
+        // After the longer absence, the others have dropped the history that it needs.
+        (scenario.faultsEndAt, scenario.snapshotIntervalBytes) = (random.oneOf([3_500_000, 16_000_000]), 120_000)
+        scenario.progressBound = 25_000_000
         return scenario
     }
 

@@ -31,14 +31,15 @@ package struct Distances: Sendable {
         switch message {
         case .batch(let batch): bytes(of: batch)
         case .piece: Self.pieceBytes
-        //NEW
+        case .decided(_, let hashes): 32 * UInt64(hashes.count)
+        case .history(let blocks, let batches): batches.reduce(300 * UInt64(blocks.count)) { $0 + bytes(of: $1) }
         default: 400
         }
     }
     private func bytes(of batch: SignedBatch) -> UInt64 { batch.payload.isEmpty ? 200 : commandBytes }
 
-    func isBusy(from sender: Int, to receiver: Int, now: UInt64) -> Bool {
-        queued[sender][receiver].count { $0 > now } >= Self.queuedMaximum / 3
+    func queuedCount(from sender: Int, to receiver: Int, now: UInt64) -> Int {
+        queued[sender][receiver].count { $0 > now }
     }
 
     /// `nil` where the message is lost.

@@ -79,7 +79,7 @@ package final class Liar: MessageFilter {
             if withholds(4) { status.wish = status.view + 1 }
             return withholds(5) && withholds(6) ? nil : .status(status)
         case .propose, .block: return withholds(0) ? nil : message
-        case .batch, .piece: return withholds(7) ? nil : message
+        case .batch, .piece, .history: return withholds(7) ? nil : message
         default: return withholds(8) ? nil : message
         }
     }
@@ -131,6 +131,13 @@ package final class Liar: MessageFilter {
         case .piece(var piece):
             piece.bytes[0] ^= 1
             return .piece(piece)
+        case .decided(let first, let hashes):
+            return .decided(from: first, hashes.map { _ in Hash(random.next(), 0, 0, 0) })
+        case .history(var blocks, var batches):
+            if isCareful, !blocks.isEmpty { blocks[0].time += 1 }
+            if !isCareful, !batches.isEmpty { batches[0].signature = Signature(.zero, .zero) }
+            return .history(blocks, batches)
+        case .pong(let time): return .pong(isCareful ? 0 : time + 1_000_000)
         case .stable(var stable) where !isCareful:
             stable.checkpoint = Snapshot([7, 7, 7], after: stable.checkpoint.block, signer).checkpoint
             stable.signatures[me] = signer.sign(stable.checkpoint.claim(signer.keys)).signature
@@ -207,7 +214,10 @@ package final class Liar: MessageFilter {
             let block = BlockID(slot: extreme, hash: hash)
             return [
                 .fetchBlock(block), .fetchBatches(honest.commit ?? block, lane: me, from: extreme),
-                .fetchPieces(root: hash, first: Int(truncatingIfNeeded: extreme)),
+                .fetchPieces(root: hash, first: Int(truncatingIfNeeded: extreme)), .pong(extreme),
+                .fetchHistory(from: extreme, bytes: Int(truncatingIfNeeded: extreme), withBlocks: true),
+                .decided(from: extreme, [hash, hash]),
+                .fetchFewPieces(root: hash, first: 0, count: Int(truncatingIfNeeded: extreme)),
             ]
         case 4: return overheard.filter { if case .status = $0 { false } else { random.below(4) == 0 } }
         case 5: return overheard.isEmpty ? [] : [random.oneOf(overheard)]
@@ -220,7 +230,7 @@ package final class Liar: MessageFilter {
             let block = Block(slot: extreme, parent: hash, cut: [], time: 0, version: 0)
             let lock = Certificate(Claim(.prepare, round: honest.view, place: extreme, hash: hash), [])
             let all: [Message] = [
-                .block(block), .status(Status()), .lock(lock),
+                .block(block), .history([block], []), .status(Status()), .lock(lock),
                 .newView(NewView(view: extreme, changes: [], certificate: lock)),
                 .viewChange(view: honest.view + 1, signWithoutLock(0), lock: lock),
                 .fetchBatches(BlockID(), lane: Int(truncatingIfNeeded: extreme), from: 0),

@@ -6,6 +6,29 @@ package enum MemberCoding {
     package static let records: Wire<Record> = TransactionCoding.wire()
     private static let heads: Wire<Head> = TransactionCoding.wire()
     private static let heading: [UInt8] = Array("trireme-byzantine-snapshot/1\n".utf8)
+    private static let tails: Wire<Tail> = TransactionCoding.wire()
+    private static let tailHeading: [UInt8] = Array("trireme-byzantine-tail/1\n".utf8)
+
+    /// What stands before the snapshot in a stale backup.
+    struct Tail {
+        /// Other types would execute its commands differently.
+        let sharedTypes: Hash
+        let log: LogTail
+    }
+
+    static func parts(of tail: Tail) -> [[UInt8]] {
+        let bytes = tails.encode(tail)
+        return [tailHeading + withUnsafeBytes(of: UInt64(bytes.count).littleEndian, Array.init), bytes]
+    }
+
+    /// `nil` where the tail is damaged. Nothing is verified.
+    static func split(backup bytes: [UInt8]) -> (tail: Tail?, snapshot: [UInt8])? {
+        guard bytes.starts(with: tailHeading) else { return (nil, bytes) }
+        return bytes.withUnsafeBytes { all in
+            var rest = UnsafeRawBufferPointer(rebasing: all[tailHeading.count...])
+            return takeCounted(by: UInt64.self, from: &rest).flatMap(tails.value).map { ($0, Array(rest)) }
+        }
+    }
 
     /// What stands before the service's state, in a data directory and in a backup.
     package struct Head {
@@ -24,7 +47,7 @@ package enum MemberCoding {
         guard bytes.starts(with: heading) else { return nil }
         return bytes.withUnsafeBytes { all in
             var rest = UnsafeRawBufferPointer(rebasing: all[heading.count...])
-            return takeCounted(from: &rest).flatMap(heads.value).map { ($0, Array(rest)) }
+            return takeCounted(by: UInt32.self, from: &rest).flatMap(heads.value).map { ($0, Array(rest)) }
         }
     }
 
@@ -32,18 +55,19 @@ package enum MemberCoding {
     package static func records(in payload: UnsafeRawBufferPointer) -> [Record]? {
         var (rest, found) = (payload, [Record]())
         while !rest.isEmpty {
-            guard let record = takeCounted(from: &rest).flatMap(records.value) else { return nil }
+            guard let record = takeCounted(by: UInt32.self, from: &rest).flatMap(records.value) else { return nil }
             found.append(record)
         }
         return found
     }
 
-    /// Takes a length of four bytes, and so many bytes.
-    private static func takeCounted(from rest: inout UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
-        guard rest.count >= 4, case let end = 4 + Int(UInt32(littleEndian: rest.loadUnaligned(as: UInt32.self))),
-            end <= rest.count
+    /// Takes a length, and so many bytes.
+    private static func takeCounted<Length: FixedWidthInteger & BitwiseCopyable>(by _: Length.Type, from rest: inout UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
+        let start = MemoryLayout<Length>.size
+        guard rest.count >= start, case let length = Length(littleEndian: rest.loadUnaligned(as: Length.self)),
+            length <= rest.count - start
         else { return nil }
-        defer { rest = UnsafeRawBufferPointer(rebasing: rest[end...]) }
-        return UnsafeRawBufferPointer(rebasing: rest[4..<end])
+        defer { rest = UnsafeRawBufferPointer(rebasing: rest[(start + Int(length))...]) }
+        return UnsafeRawBufferPointer(rebasing: rest[start..<start + Int(length)])
     }
 }

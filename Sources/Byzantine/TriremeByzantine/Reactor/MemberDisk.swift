@@ -28,7 +28,6 @@ final class MemberDisk {
     @exclusivity(unchecked) var log: Log<RingDevice>
     @exclusivity(unchecked) private var frames: FramePool = FramePool(count: 64)
     @exclusivity(unchecked) private var buffer: WireBuffer = WireBuffer()
-    private let terms: ClusterTerms
     private var waiting: ArraySlice<LogWork> = []
     private var open: (number: UInt32, bytes: Int)?
     private var sequence: UInt64 = 0
@@ -77,7 +76,6 @@ final class MemberDisk {
                 if case .state(let state) = record, state.isRecovering { found.loss = nil }
             }
         }
-        terms = setup.terms
         if log.isForgetful { found.loss = "its data directory is new, or its log is damaged" }
         try readSnapshot(setup.signer, into: &found)
     }
@@ -107,7 +105,7 @@ final class MemberDisk {
 
     func add(_ work: [LogWork]) { if waiting.isEmpty { waiting = work[...] } else { waiting += work } }
 
-    func store(_ snapshot: Snapshot) {
+    func store(_ snapshot: Snapshot, _ terms: ClusterTerms) {
         precondition(writing == nil, "one snapshot is written at a time")
         writing = (snapshot.slot, [MemberCoding.head(of: snapshot, terms), snapshot.state], nil, 0)
     }

@@ -12,6 +12,9 @@ final class MemberReactor {
     private static let portTimeoutNanoseconds: UInt64 = 5_000_000_000
 
     private let shared: MemberShare
+    /// With the terms of the directory, once that is read.
+    private var setup: MemberSetup
+    private let names: NameWatch
     private let ring: MemberRing
     private var links: [PeerLink] = []
     private var disk: MemberDisk?
@@ -21,7 +24,7 @@ final class MemberReactor {
     @exclusivity(unchecked) private var buffer: WireBuffer = WireBuffer()
 
     init(_ shared: MemberShare, _ runner: any ServiceRunner, filter: (any MessageFilter)?) throws(TriremeError) {
-        let setup = shared.setup
+        (setup, names) = (shared.setup, NameWatch(shared.setup))
         let files = UInt32(setup.links.count) * UDPNetwork.files + UInt32(DataDirectory.ringFileCount(setup.geometry))
         ring = try MemberRing(files: files, io: setup.io, bell: shared.inbox.bell) { shared.log(.warning, $0) }
         (self.shared, self.runner, self.filter, reporter) = (shared, runner, filter, StatusReporter(shared))
@@ -62,8 +65,8 @@ final class MemberReactor {
 
     private func openLinks() throws(TriremeError) {
         let end = trm_monotonic_nanoseconds() + Self.portTimeoutNanoseconds
-        while links.count < shared.setup.links.count {
-            let (peer, options) = shared.setup.links[links.count]
+        while links.count < setup.links.count {
+            let (peer, options) = setup.links[links.count]
             do { links.append(try PeerLink(to: peer, options, place: links.count, ring: ring.ring)) } catch {
                 guard error.code == .portInUse, trm_monotonic_nanoseconds() < end else {
                     throw TriremeError(.network, error.message)
@@ -78,9 +81,8 @@ final class MemberReactor {
             ByzantineCore, MemberDisk
         )
     {
-        let (setup, signer) = (shared.setup, shared.setup.signer)
         // A backup that the service cannot read must not leave a formatted directory behind either.
-        let founding = start == .again ? nil : try runner.founding(from: backup?.snapshot, signer)
+        let founding = start == .again ? nil : try runner.founding(from: backup, setup.signer)
         var found = MemberDisk.Found(contents: LogContents(setup.keys))
         let firstFile = UInt32(setup.links.count) * UDPNetwork.files
         let disk = try Self.storing { () throws(StorageError) in
@@ -88,9 +90,9 @@ final class MemberReactor {
         }
         self.disk = disk
         shared.watch(FileWatch(disk.log.device.directory))
-        if let stored = found.contents.state?.terms {
-            try setup.check(stored: stored, in: path)
-        } else if start == .again, found.loss == nil {
+        setup = try setup.underTerms(of: found.contents, in: path)
+        let signer = setup.signer
+        if found.contents.state == nil, start == .again, found.loss == nil {
             throw TriremeError(
                 .dataDirectory,
                 "data directory \(path.printable): its first start has not finished: empty it, and repeat that start")
@@ -99,7 +101,7 @@ final class MemberReactor {
         let snapshot =
             if let known = found.snapshot ?? founding { known } else { try runner.founding(from: nil, signer) }
         if start == .founding {
-            disk.store(snapshot)
+            disk.store(snapshot, setup.terms)
             while disk.isWritingSnapshot {
                 try Self.storing { () throws(StorageError) in try disk.pump(now: trm_monotonic_nanoseconds()) }
                 try wait(nanoseconds: 100_000_000, disk)
@@ -162,20 +164,27 @@ final class MemberReactor {
         try carryOut(core, disk, now: now)
         let isBehind = try runner.execute(core) { _ = trm_ring_submit(ring.ring) }
         if runner.seal(into: core) { return true }
-        reporter.report(core.report, runner, links)
+        if let status = reporter.report(core.report, runner, links) { followNames(status, now: now) }
         return isBehind
+    }
+
+    private func followNames(_ status: ByzantineStatus, now: UInt64) {
+        for link in links where !status.members[link.peer].isHeard {
+            guard let address = names.address(ofSilent: link.peer, now: now), link.move(to: address) else { continue }
+            shared.log(.notice, "member \(link.peer)'s name has the address \(address) now")
+        }
     }
 
     private func receive(_ bytes: UnsafeRawBufferPointer, over link: PeerLink, _ core: ByzantineCore) {
         guard !core.isMuted(link.peer) else { return }
         guard let message = MemberCoding.messages.value(from: bytes) else { return core.noteInvalid(from: link.peer) }
         guard filter?.hears(message, from: link.peer, send: { send($0, to: [$1]) }) != false else { return }
-        core.receive(message, from: link.peer, isLinkBusy: link.isBusy)
+        core.receive(message, from: link.peer, queued: link.queuedCount)
     }
 
     private func carryOut(_ core: ByzantineCore, _ disk: MemberDisk, now: UInt64) throws(TriremeError) {
         disk.add(core.takeLogWork())
-        if let snapshot = core.takeSnapshotToStore() { disk.store(snapshot) }
+        if let snapshot = core.takeSnapshotToStore() { disk.store(snapshot, setup.terms) }
         try Self.storing { () throws(StorageError) in try disk.pump(now: now) }
         for outgoing in core.takeMessages() {
             guard let filter else {

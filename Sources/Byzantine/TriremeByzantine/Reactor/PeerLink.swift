@@ -40,7 +40,15 @@ final class PeerLink {
 
     static func place(of token: UInt64) -> Int { Int(TransportToken.file(of: token) / UDPNetwork.files) }
 
-    var isBusy: Bool { outgoing.usedCount >= Self.sendFrames / 3 }
+    /// Returns whether the address is a new one.
+    func move(to address: IPAddress) -> Bool {
+        guard address != network.address(of: other) else { return false }
+        network.move(other, to: address)
+        return true
+    }
+
+    /// Large messages that the member has not confirmed yet.
+    var queuedCount: Int { outgoing.usedCount }
     /// Datagrams that did not decrypt, were replayed, or made no sense.
     var droppedDatagrams: UInt64 { Refusal.allCases.reduce(0) { $0 &+ network.counters[$1] } }
 

@@ -2,7 +2,7 @@
 import TriremeByzantineCore
 
 struct StallWatch {
-    private let limitMicroseconds: UInt64
+    let limitMicroseconds: UInt64
     private let faults: Int
     private var executedSlot: UInt64 = 0
     private var since: UInt64?
@@ -20,7 +20,7 @@ struct StallWatch {
         guard report.now - (since ?? 0) > limitMicroseconds else { return nil }
         if report.members.count(where: \.isRecovering) > faults {
             return
-                "too many members have lost their disks: write a backup with allowStale at the survivor with the highest stable slot, and found a new cluster from it; the commands after that slot are lost"
+                "too many members have lost their disks: write a backup with allowStale at each survivor, and found a new cluster from the newest by ByzantineBackup.isNewer"
         }
         if report.isFetchingSnapshot { return "it fetches a snapshot" }
         if report.members.count(where: \.hasOtherState) > faults {

@@ -12,6 +12,8 @@ struct StatusReporter {
     private let shared: MemberShare
     private var last: ByzantineStatus
     private var stalls: StallWatch
+    /// By member.
+    private var lags: [LagWatch]
     /// For each member that is not heard, when its link dropped the first and the last datagram of a series.
     private var drops: [Int: (first: UInt64, last: UInt64)] = [:]
     private var untimelySlot: UInt64 = 0
@@ -22,16 +24,19 @@ struct StatusReporter {
     init(_ shared: MemberShare) {
         (self.shared, last) = (shared, ByzantineStatus(id: shared.setup.settings.me))
         stalls = StallWatch(faults: shared.setup.terms.faults, timeout: shared.setup.settings.timeout)
+        lags = Array(repeating: LagWatch(limitMicroseconds: stalls.limitMicroseconds), count: shared.setup.terms.members)
     }
-    mutating func report(
+
+    /// Returns the status if a new one was due.
+    @discardableResult mutating func report(
         _ core: @autoclosure () -> CoreReport, _ runner: any ServiceRunner, _ links: [PeerLink], atOnce: Bool = false
-    ) {
+    ) -> ByzantineStatus? {
         now = trm_monotonic_nanoseconds()
-        guard atOnce || now >= dueAt else { return }
+        guard atOnce || now >= dueAt else { return nil }
         dueAt = now + Self.everyNanoseconds
         let report = core()
-        var status = ByzantineStatus(report, id: last.id, quorum: shared.setup.terms.quorum)
-        status.executedCommands = runner.executedCommands
+        watchLags(report)
+        var status = ByzantineStatus(report, shared.setup, tallies: runner.tallies, areBehind: lags.map(\.isBehind))
         for link in links { status.members[link.peer].droppedDatagrams = link.droppedDatagrams }
         status.stall = stalls.reason(report)
         status.isReady = status.isReady && status.stall == nil
@@ -56,7 +61,27 @@ struct StatusReporter {
                 "the time of member \(status.leader)'s proposal is more than a second from this member's clock, so this member does not vote for it: check both clocks"
             )
         }
+        if status.members.count(where: { $0.newestVersion > status.version }) >= shared.setup.terms.quorum {
+            for id in status.versionHolders {
+                warnRarely(
+                    "version \(id)",
+                    "member \(id) holds version \(status.version + 1) of the service back, which a quorum has: start it with that version, or found a new cluster without it"
+                )
+            }
+        }
         last = status
+        return status
+    }
+
+    private mutating func watchLags(_ report: CoreReport) {
+        let (terms, heard) = (shared.setup.terms, report.members.filter(\.isHeard))
+        // An honest member has decided that.
+        let vouched = heard.map(\.decidedSlot).sorted(by: >).dropFirst(terms.faults).first ?? 0
+        for (id, member) in report.members.enumerated() {
+            let own = heard.count >= terms.quorum ? report.executed.slot : nil
+            let slot = id == last.id ? own : member.isHeard ? member.decidedSlot : nil
+            lags[id].note(slot: slot, decidedSlot: max(vouched, report.decidedSlot), now: report.now)
+        }
     }
 
     private mutating func logChanges(to status: ByzantineStatus) {

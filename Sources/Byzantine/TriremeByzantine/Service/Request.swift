@@ -15,8 +15,8 @@ final class Request: Sendable {
         /// `nil` for a command that was executed and has no reply.
         var replies: [[UInt8]?] = []
         var position: OrderPosition
-        /// The newest stable one, for ``Work/snapshot(isNew:)``.
-        var snapshot: Snapshot?
+        /// For ``Work/snapshot(isNew:)``.
+        var backup: ByzantineBackup.Contents?
     }
     private enum State {
         case new

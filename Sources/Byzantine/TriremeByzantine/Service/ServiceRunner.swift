@@ -2,13 +2,21 @@
 import CTrireme
 import TriremeByzantineCore
 
+/// What one member's batches have brought since this member's start.
+struct LaneTally {
+    var commands: UInt64 = 0
+    var bytes: UInt64 = 0
+    var refusedCommands: UInt64 = 0
+}
+
 /// What the reactor needs of a service whose types it does not know.
 protocol ServiceRunner: AnyObject {
-    var executedCommands: UInt64 { get }
+    /// By member.
+    var tallies: [LaneTally] { get }
     /// Microseconds until a timer needs a batch.
     var idleTime: UInt64 { get }
     /// The state with which a new cluster begins: a backup's, or else the service's initial one.
-    func founding(from backup: Snapshot?, _ signer: Signer) throws(TriremeError) -> Snapshot
+    func founding(from backup: ByzantineBackup?, _ signer: Signer) throws(TriremeError) -> Snapshot
     /// Returns whether it has sealed anything.
     @discardableResult func seal(into core: ByzantineCore) -> Bool
     /// Returns whether the core needs another turn at once.
@@ -34,10 +42,11 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
     private var promptAt: UInt64 = 0
     /// Each start leaves a batch in the order. By that, a later start on an older copy of the directory knows what it is.
     private var hasGreeted: Bool = false
-    private(set) var executedCommands: UInt64 = 0
+    private(set) var tallies: [LaneTally]
 
     init(_ service: Service, wires: ServiceWires<Service>, _ shared: MemberShare) {
         (self.shared, own) = (shared, OwnBatches(shared.inbox))
+        tallies = Array(repeating: LaneTally(), count: shared.setup.terms.members)
         machine = ServiceMachine(service, wires: wires)
     }
 
@@ -48,11 +57,16 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
     }
 
     /// Slots and time go on from a backup, so positions still rise. Its state is written again, with this program's types.
-    func founding(from backup: Snapshot?, _ signer: Signer) throws(TriremeError) -> Snapshot {
+    func founding(from backup: ByzantineBackup?, _ signer: Signer) throws(TriremeError) -> Snapshot {
         if let backup {
             (machine.schemaLink as? any SchemaFollower)?.terms.dropsRetired =
                 shared.setup.configuration.acceptsLossyRestore
-            try load(backup)
+            let blocks = try backup.blocks(for: shared.setup.settings.sharedTypes)
+            try load(backup.snapshot)
+            for held in blocks {
+                try begin(held.block)
+                for batch in held.batches { apply(batch.signed, isAwaited: false) { _, _ in } }
+            }
         }
         return Snapshot(founding: try snapshot(), slot: block.slot, time: block.time, version: block.version, signer)
     }
@@ -131,22 +145,31 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
         index = .max
     }
 
-    private func execute(_ held: HeldBlock, _ core: ByzantineCore) throws(TriremeError) {
-        let former = exchange(&block, with: held.block).version
+    private func begin(_ next: Block) throws(TriremeError) {
+        let former = exchange(&block, with: next).version
         try check(version: block.version, of: block.slot, from: shared.setup.settings.versions.lowerBound)
         for version in stride(from: former + 1, through: block.version, by: 1) {
             machine.migrateState(toVersion: Int(version))
         }
         index = 0
+    }
+
+    private func execute(_ held: HeldBlock, _ core: ByzantineCore) throws(TriremeError) {
+        try begin(held.block)
         for batch in held.batches {
-            let requests = batch.signed.member == shared.setup.settings.me ? own.takeRequests(of: batch.position) : []
-            let first = index
-            apply(batch.signed, isAwaited: !requests.isEmpty)
+            let (member, first, refused) = (batch.signed.member, index, machine.refusedCommands)
+            let requests = member == shared.setup.settings.me ? own.takeRequests(of: batch.position) : []
+            apply(batch.signed, isAwaited: !requests.isEmpty) { events, count in
+                if !events.isEmpty { shared.events.add(events, of: block, firstIndex: first) }
+                tallies[member].commands += UInt64(count)
+            }
+            tallies[member].bytes += UInt64(batch.signed.payload.count)
+            tallies[member].refusedCommands += machine.refusedCommands - refused
             reply(to: requests, from: first, core)
         }
     }
 
-    private func apply(_ batch: SignedBatch, isAwaited: Bool) {
+    private func apply(_ batch: SignedBatch, isAwaited: Bool, publish: (borrowing EventWriter, _ commands: Int) -> Void) {
         let count = Self.commandCount(in: batch.payload)
         replies.removeAll()
         replies.beginBatch(count: count, isWanted: isAwaited)
@@ -167,9 +190,9 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
         }
         replies.finishAll()
         _ = replies.endBatch()
-        if !replies.events.isEmpty { shared.events.add(replies.events, of: block, firstIndex: index) }
+        publish(replies.events, count)
         replies.removeFeedEntries()
-        (index, executedCommands) = (index + UInt32(max(count, 1)), executedCommands + UInt64(count))
+        index += UInt32(max(count, 1))
     }
 
     /// Every member passes over a batch that is not a list of whole commands ◆.
@@ -220,7 +243,11 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
 
     private func answer(_ request: Request, _ core: ByzantineCore) {
         guard case .query(let bytes, _) = request.work else {
-            return request.finish(Request.Outcome(position: position, snapshot: core.storedSnapshot))
+            let tail = (request.isLocal ? core.logTail : nil).map {
+                MemberCoding.Tail(sharedTypes: shared.setup.settings.sharedTypes, log: $0)
+            }
+            let backup = ByzantineBackup.Contents(terms: core.terms, snapshot: core.storedSnapshot, tail: tail)
+            return request.finish(Request.Outcome(position: position, backup: backup))
         }
         let queries = CommandBatch([bytes], slot: block.slot, timestamp: block.time, version: Int(block.version))
         replies.removeAll()

@@ -6,6 +6,22 @@ import TriremeEncryption
 import TriremeStorage
 import TriremeTransport
 
+/// The layouts of a service's types.
+struct EncodedTypes: Sendable {
+    let all: [UInt8]
+    /// Of those that members must have alike, without the names of types.
+    let shared: [UInt8]
+
+    init<All, Shared>(all: All.Type, shared: Shared.Type) {
+        let nodes: Wire<[TypeLayout.Node]> = TransactionCoding.wire()
+        var unnamed = (TransactionCoding.wire() as Wire<Shared>).typeLayout.nodes
+        for index in unnamed.indices { unnamed[index].name = "" }
+        (self.all, self.shared) = (
+            nodes.encode((TransactionCoding.wire() as Wire<All>).typeLayout.nodes), nodes.encode(unnamed)
+        )
+    }
+}
+
 struct MemberSetup: Sendable {
     /// Tells the log of such a member from that of a `Replica`, so each refuses the other's directory.
     private static let logGroup: UInt16 = 0xB7
@@ -14,10 +30,14 @@ struct MemberSetup: Sendable {
 
     let configuration: Configuration
     let keys: ClusterKeys
-    let terms: ClusterTerms
+    /// With this program's types. A directory may have other ones, see ``underTerms(of:in:)``.
+    private(set) var terms: ClusterTerms
     let settings: MemberSettings
-    /// For each other member whose address is known.
+    /// Of the other members that have a name in the place of an address.
+    let hostNames: [Int: String]
+    /// For each other member.
     private(set) var links: [(peer: Int, options: UDPNetworkOptions)] = []
+    private let own: MemberKey
 
     var signer: Signer { Signer(keys, terms) }
     var geometry: LogGeometry {
@@ -34,24 +54,32 @@ struct MemberSetup: Sendable {
         )
     }
 
-    /// - Parameter types: the encoded layout of the service's types.
-    init(_ given: Configuration, id: Int, types: [UInt8], versions: ClosedRange<UInt64>) throws(TriremeError) {
+    init(_ given: Configuration, id: Int, types: EncodedTypes, versions: ClosedRange<UInt64>) throws(TriremeError) {
         let publicKeys = try given.publicKeys()
         try given.refuseOtherSettings()
         try given.validate()
-        let own = try Self.key(of: id, given, publicKeys)
+        own = try Self.key(of: id, given, publicKeys)
         (configuration, keys) = (try given.resolved(for: id), ClusterKeys(publicKeys, own: own))
         terms = ClusterTerms(
             members: publicKeys.count, identity: keys.identity(of: given.clusterID),
-            types: keys.hash(.types, [], bytes: types[...]),
+            types: keys.hash(.types, [], bytes: types.all[...]),
             batchBytes: given.batchBytes - Self.batchOverheadBytes,
             snapshotIntervalBytes: try Self.snapshotInterval(given))
         var settings = MemberSettings(me: id)
         (settings.versions, settings.salt) = (versions, .random(in: .min ... .max))
         settings.timeout = max(settings.timeout, UInt64(given.timeouts.suspicionMinMilliseconds) * 1_000)
         settings.timeoutMaximum = UInt64(given.timeouts.electionMaxMilliseconds) * 1_000
+        settings.sharedTypes = keys.hash(.types, [], bytes: types.shared[...])
         self.settings = settings
-        for peer in publicKeys.indices where peer != id {
+        let named = given.members.filter { $0.id != id && HostName.isNeeded($0.address) }
+        hostNames = Dictionary(uniqueKeysWithValues: named.map { ($0.id, $0.address) })
+        try deriveLinks()
+    }
+
+    private mutating func deriveLinks() throws(TriremeError) {
+        let publicKeys = try configuration.publicKeys()
+        links = []
+        for peer in publicKeys.indices where peer != settings.me {
             // Members with other terms cannot even decrypt each other's datagrams.
             let purpose = withUnsafeBytes(of: keys.hash(.cluster, terms.words), Array.init)
             guard let secret = own.secret(with: publicKeys[peer], purpose: purpose) else {
@@ -108,10 +136,9 @@ struct MemberSetup: Sendable {
                 "group.port is \(configuration.group.port), and \(ports) ports from it are used: give \(highest) at most"
             )
         }
-        let addresses = [low, high].compactMap { IPAddress(configuration.members[$0].address) }
-        guard addresses.count == 2, let group = configuration.group.firstAddress(v6: configuration.prefersV6) else {
-            return nil
-        }
+        // A name that cannot be looked up yet gets its address later.
+        let addresses = [low, high].map { IPAddress(configuration.members[$0].address) ?? 0 }
+        guard let group = configuration.group.firstAddress(v6: configuration.prefersV6) else { return nil }
         let cluster = DatagramCluster(low: configuration.clusterID.low, high: configuration.clusterID.high)
         var options = UDPNetworkOptions(
             origin: DatagramOrigin(
@@ -126,17 +153,30 @@ struct MemberSetup: Sendable {
         return options
     }
 
-    /// A directory's votes hold only under the terms under which they were cast.
-    func check(stored: ClusterTerms, in directory: String) throws(TriremeError) {
-        guard stored != terms else { return }
+    /// A directory's votes hold only under the terms under which they were cast. Those stay, where only queries or names have changed.
+    func underTerms(of log: LogContents, in directory: String) throws(TriremeError) -> MemberSetup {
+        guard let stored = log.state?.terms else { return self }
+        var setup = self
+        // Without a lock, nothing shows that the stored types are the cluster's.
+        if log.sharedTypes == settings.sharedTypes, log.state?.lock != nil { setup.terms.types = stored.types }
+        guard stored != setup.terms else {
+            try setup.deriveLinks()
+            return setup
+        }
+        let hasOtherTypes = stored.types != setup.terms.types
         let changed =
             stored.identity != terms.identity
             ? "other public keys"
-            : stored.types != terms.types ? "other types of the service" : "another batchBytes or size of the log"
+            : hasOtherTypes ? "other types of the service" : "another batchBytes or size of the log"
+        let forQueries =
+            hasOtherTypes && log.sharedTypes == nil
+            ? "; if only queries, replies or names of types differ, start this release of Trireme with the former ones first"
+            : ""
         throw TriremeError(
-            stored.types == terms.types ? .invalidConfiguration : .stateMachine,
+            hasOtherTypes ? .stateMachine : .invalidConfiguration,
             "data directory \(directory.printable): it was made with \(changed), which a cluster never changes: go back, or found a new "
                 + "cluster from a backup; if the other members have the present ones, empty it and start with joins: true"
+                + forQueries
         )
     }
 }

@@ -8,6 +8,8 @@ struct Agreement {
         var lanes: [Lane]
         var peers: Peers
         var wallClock: UInt64 = 0
+        /// See ``ViewTimer/spread``.
+        var spread: UInt64 = 0
 
         mutating func add(_ block: HeldBlock) { tree.add(block, wallClock: wallClock) }
         mutating func path(to goal: BlockID, _ sources: BlockTree.Sources = BlockTree.Sources()) -> BlockTree.Path? {
@@ -39,8 +41,8 @@ struct Agreement {
     var leader: Int { terms.leader(of: state.view) }
     private var leads: Bool { leader == settings.me && !state.isRecovering }
     /// The leader holds all that it proposes. Its batches usually come from their origins at about the same time.
-    private var fromLeader: BlockTree.Sources {
-        BlockTree.Sources(members: leads ? [] : [leader], delay: settings.heartbeat / 4)
+    private func fromLeader(_ spread: UInt64) -> BlockTree.Sources {
+        BlockTree.Sources(members: leads ? [] : [leader], delay: max(settings.heartbeat / 4, spread))
     }
 
     mutating func takeOffenders() -> [Int] { exchange(&prepares.offenders, with: []) }
@@ -175,7 +177,7 @@ struct Agreement {
     mutating func prepare(_ ground: inout Ground, hasRoom: Bool, timeout: UInt64) {
         guard let tip = state.tip else { return }
         let (root, goal) = (ground.tree.root, proposal.flatMap { hasRoom && $0.slot > tip.slot ? $0 : nil } ?? tip)
-        guard let path = ground.path(to: goal, fromLeader) else { return }
+        guard let path = ground.path(to: goal, fromLeader(ground.spread)) else { return }
         // The blocks that a member prepares in one view descend from each other, and from the view's base ◆.
         guard tip.slot <= root.id.slot || path.ready.contains(where: { $0.id == tip }) else { return }
         var last = root
@@ -204,7 +206,7 @@ struct Agreement {
 
     /// Keeps the highest certificate of this view.
     mutating func lock(_ ground: inout Ground) {
-        guard let tip = state.tip, let path = ground.path(to: tip, fromLeader) else { return }
+        guard let tip = state.tip, let path = ground.path(to: tip, fromLeader(ground.spread)) else { return }
         for block in path.ready.reversed() + [ground.tree.root] {
             let claim = Claim(prepare: block.id, view: state.view)
             guard Claim.isLower(state.lock?.claim, than: claim) else { return }
@@ -219,7 +221,8 @@ struct Agreement {
     ///
     /// - Parameter durable: this member's own commit counts only once the others may have seen it.
     func committedBlocks(_ ground: inout Ground, durable: VotingState?) -> ArraySlice<HeldBlock> {
-        guard let tip = state.tip, let ready = ground.path(to: tip, fromLeader)?.ready, !ready.isEmpty else {
+        guard let tip = state.tip, let ready = ground.path(to: tip, fromLeader(ground.spread))?.ready, !ready.isEmpty
+        else {
             return []
         }
         var commits = ground.peers.others.map { ground.peers[$0]?.view == state.view ? ground.peers[$0]?.commit : nil }

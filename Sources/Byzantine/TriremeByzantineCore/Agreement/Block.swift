@@ -34,7 +34,7 @@ package struct Block: Equatable, Sendable {
 /// A block, and the batches that it adds to its parent's cut, as far as they are here.
 package final class HeldBlock {
     /// What a slot costs beside its batches.
-    private static let overheadBytes: Int = 512
+    static let overheadBytes: Int = 512
 
     package let block: Block
     package let id: BlockID

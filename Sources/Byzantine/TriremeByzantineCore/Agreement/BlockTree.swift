@@ -17,6 +17,8 @@ struct BlockTree {
         var members: [Int] = []
         /// A batch that is still on its way from its origin needs no request.
         var delay: UInt64 = 0
+        /// The same for a block.
+        var blockDelay: UInt64 = 0
     }
     private struct Gap: Hashable {
         let block: BlockID
@@ -35,11 +37,16 @@ struct BlockTree {
     private var visited: Set<BlockID> = []
     private var gaps: [(gap: Gap, from: UInt64, sources: Sources)] = []
     private var donors: DonorRanking
+    /// It looks here before it asks anybody.
+    var backlog: Backlog
+    private var wallClock: UInt64 = 0
 
-    init(root: HeldBlock) { (self.root, donors) = (root, DonorRanking(members: root.block.cut.count)) }
+    init(root: HeldBlock, _ signer: Signer) {
+        (self.root, donors, backlog) = (root, DonorRanking(members: signer.terms.members), Backlog(signer))
+    }
 
     subscript(id: BlockID) -> HeldBlock? { blocks[id] }
-    var heldBytes: Int { blocks.values.reduce(0) { $0 + $1.weight } }
+    var heldBytes: Int { blocks.values.reduce(backlog.heldBytes) { $0 + $1.weight } }
     var dueAt: UInt64 { requests.values.reduce(.max) { min($0, $1.dueAt) } }
 
     private func isInWindow(_ slot: UInt64) -> Bool {
@@ -52,7 +59,8 @@ struct BlockTree {
         guard isInWindow(block.id.slot), blocks[block.id] == nil else { return }
         (blocks[block.id], block.arrival.earliest) = (block, wallClock)
     }
-    func beginStep(wallClock: UInt64) {
+    mutating func beginStep(wallClock: UInt64) {
+        self.wallClock = wallClock
         for block in blocks.values { block.arrival.latest = min(block.arrival.latest, wallClock) }
     }
     /// Gives a batch to the blocks that wait for it, and then the earlier ones that the lanes have.
@@ -71,6 +79,7 @@ struct BlockTree {
 
     mutating func decide(_ block: HeldBlock) {
         root = block
+        backlog.noteDecided(block.block)
         blocks = blocks.filter { $0.key.slot > block.id.slot }
     }
 
@@ -80,7 +89,11 @@ struct BlockTree {
     mutating func hold(_ id: BlockID, _ sources: Sources) -> HeldBlock? {
         visited.insert(id)
         if let block = blocks[id] { return block }
-        note(Gap(block: id, lane: nil), from: 0, Sources(members: sources.members))
+        if let block = backlog[id] {
+            add(HeldBlock(block, id: id), wallClock: wallClock)
+            return blocks[id]
+        }
+        note(Gap(block: id, lane: nil), from: 0, Sources(members: sources.members, delay: sources.blockDelay))
         return nil
     }
 
@@ -107,7 +120,7 @@ struct BlockTree {
     }
 
     private mutating func complete(_ block: HeldBlock, _ sources: Sources, _ lanes: [Lane]) {
-        block.gather { lanes[$0][$1.mark] }
+        block.gather { backlog.batch(at: $1) ?? lanes[$0][$1.mark] }
         for lane in lanes.indices {
             guard let wanted = block.wanted(in: lane) else { continue }
             note(Gap(block: block.id, lane: lane), from: wanted.mark.sequence, sources)
@@ -131,6 +144,8 @@ struct BlockTree {
         donors.forget(now: now, retry: retry)
         for (gap, from, sources) in gaps where gap.block.slot > root.id.slot {
             var request = requests.removeValue(forKey: gap) ?? Request(dueAt: now + sources.delay)
+            // The waits were longer while this member heard nobody.
+            request.dueAt = min(request.dueAt, now + max(retry, sources.delay))
             if request.dueAt <= now, let (donor, since) = request.sent {
                 donors.noteTimeout(of: donor, after: now - since)
             }

@@ -5,7 +5,7 @@ struct DonorRanking {
     private static let rememberedRetries: UInt64 = 32
 
     private var costs: [UInt64]
-    private var forgetAt: UInt64 = 0
+    private var forgotAt: UInt64 = 0
 
     init(members: Int) { costs = Array(repeating: 0, count: members) }
 
@@ -13,7 +13,7 @@ struct DonorRanking {
 
     /// Now and then all are tried again. Else a slow liar would stay the best once each honest member had been late.
     mutating func forget(now: UInt64, retry: UInt64) {
-        if now >= forgetAt { (costs, forgetAt) = (costs.map { _ in 0 }, now + Self.rememberedRetries * retry) }
+        if now - forgotAt >= Self.rememberedRetries * retry { (costs, forgotAt) = (costs.map { _ in 0 }, now) }
     }
 
     mutating func noteAnswer(of member: Int, after microseconds: UInt64) { costs[member] = microseconds }

@@ -9,7 +9,8 @@ struct Peers {
         /// The highest that it has told. An honest member's wish never falls, but its statuses may overtake each other.
         var wish: UInt64 = 0
         var mutedUntil: UInt64 = 0
-        var helpAt: UInt64 = 0
+        var helpedAt: UInt64?
+        var passedAt: UInt64?
         var invalidMessages: UInt64 = 0
         var lie: Lie?
     }
@@ -38,10 +39,13 @@ struct Peers {
 
     /// Whether this member may repeat things for that one now.
     mutating func takeTurnToHelp(_ member: Int, now: UInt64, retry: UInt64) -> Bool {
-        guard now >= all[member].helpAt else { return false }
-        all[member].helpAt = now + retry
+        guard all[member].helpedAt.map({ now - $0 >= retry }) != false else { return false }
+        all[member].helpedAt = now
         return true
     }
+
+    func passedBatchesAt(_ member: Int) -> UInt64? { all[member].passedAt }
+    mutating func notePassedBatches(to member: Int, now: UInt64) { all[member].passedAt = now }
 
     // MARK: Counting
 
@@ -61,31 +65,29 @@ struct Peers {
     /// Whether enough others for a quorum were heard since this member's start.
     var haveStarted: Bool { all.count { $0.status != nil } >= 2 * terms.faults }
 
+    /// Whether an honest member was heard since then.
+    func areHeard(since time: UInt64) -> Bool { all.count { $0.status != nil && $0.heardAt >= time } > terms.faults }
     /// Whether an honest member has decided beyond this slot.
     func areAhead(of slot: UInt64) -> Bool { all.count { $0.status?.decidedSlot ?? 0 > slot } > terms.faults }
+
+    /// Those that report only their newest slots to a member that has decided this one. It has to ask them for the others.
+    func farAhead(of slot: UInt64) -> [Int] {
+        others.filter {
+            all[$0].status.map { $0.hasVersion2 && $0.decidedSlot > slot + UInt64(Status.reportedSlots) } == true
+        }
+    }
+    /// Whether an honest member's reports begin with this slot, so that it still has its block.
+    func report(slot: UInt64) -> Bool { all.count { $0.status?.reportedFrom == slot } > terms.faults }
+    /// Whether an honest member holds this lane so far.
+    func hold(_ mark: LaneMark, of lane: Int) -> Bool {
+        all.count { $0.status.map { $0.held[lane] >= mark } == true } > terms.faults
+    }
 
     /// Whether an honest member has gone beyond this snapshot, and cannot give it.
     func haveDropped(snapshot slot: UInt64) -> Bool {
         all.count { $0.status.map { $0.stableSlot > slot && !$0.heldSnapshots.contains(slot) } == true } > terms.faults
     }
     func want(snapshot slot: UInt64) -> Bool { all.contains { $0.status?.wantedSnapshot == slot } }
-
-    /// A block is decided if more members report that than may lie ◆.
-    func reportedBlock(at slot: UInt64) -> (id: BlockID, reporters: [Int])? {
-        func hash(_ member: Int) -> Hash? {
-            guard let status = all[member].status, slot >= status.reportedFrom,
-                slot - status.reportedFrom < status.reported.count
-            else { return nil }
-            return status.reported[Int(slot - status.reportedFrom)]
-        }
-        for member in others {
-            guard let named = hash(member), case let reporters = others.filter({ hash($0) == named }),
-                reporters.count > terms.faults
-            else { continue }
-            return (BlockID(slot: slot, hash: named), reporters)
-        }
-        return nil
-    }
 
     /// The newest version of the service that all others have. A proven liar does not hold it back.
     var commonVersion: UInt64 {

@@ -3,26 +3,38 @@
 struct ViewTimer {
     /// After so many timeouts without a change of view, the timeout halves. Else a slow leader could keep a long one for ever.
     private static let calmTimeouts: UInt64 = 16
+    /// Half of them pass before a batch is passed on. A decision then takes three, and the rest is for lost packets.
+    private static let roundTripsPerTimeout: UInt64 = 12
 
     private let settings: MemberSettings
     /// This clock pauses while the process does, as during a snapshot. A member must not blame its leader for its own pause.
     private(set) var now: UInt64 = 0
-    private(set) var timeout: UInt64
+    /// To a quorum.
+    var roundTrip: UInt64 = 0
+    /// Each change of view doubles it.
+    private var factor: UInt64 = 1
     private var hostTime: UInt64?
     private var changedAt: UInt64 = 0
 
-    init(_ settings: MemberSettings) { (self.settings, timeout) = (settings, settings.timeout) }
+    init(_ settings: MemberSettings) { self.settings = settings }
+
+    private func bounded(_ time: UInt64) -> UInt64 { max(min(time, settings.timeoutMaximum), settings.timeout) }
+    private var firstTimeout: UInt64 { bounded(Self.roundTripsPerTimeout * roundTrip) }
+    var timeout: UInt64 { bounded(factor * firstTimeout) }
 
     /// After so long, a member repeats what has had no effect. It grows more slowly than the timeout, so a longer view has room for more attempts.
-    var retry: UInt64 { UInt64((Double(timeout) * Double(settings.timeout)).squareRoot()) / 4 }
+    var retry: UInt64 { UInt64((Double(timeout) * Double(firstTimeout)).squareRoot()) / 4 }
+    /// A batch that one member has may take so much longer to reach another. Its origin's links have queues, and repair what they lose.
+    var spread: UInt64 { min(3 * roundTrip, firstTimeout / 4) }
 
     mutating func advance(to time: UInt64) {
         now += min(time - (exchange(&hostTime, with: time) ?? time), 2 * settings.heartbeat)
         guard now - changedAt > Self.calmTimeouts * timeout else { return }
-        (timeout, changedAt) = (max(timeout / 2, settings.timeout), now)
+        (factor, changedAt) = (max(factor / 2, 1), now)
     }
 
     mutating func noteNewView() {
-        (timeout, changedAt) = (max(min(2 * timeout, settings.timeoutMaximum), timeout), now)
+        if factor * settings.timeout < settings.timeoutMaximum { factor *= 2 }
+        changedAt = now
     }
 }

@@ -82,6 +82,7 @@ struct VotingLog {
 /// What a start has found in the log.
 package struct LogContents {
     package private(set) var state: VotingState?
+    package private(set) var sharedTypes: Hash?
     private(set) var lies: [Lie] = []
     private var blocks: [BlockID: Block] = [:]
     private var batches: [Hash: Batch] = [:]
@@ -97,6 +98,7 @@ package struct LogContents {
         case .block(let block): blocks[block.id(keys)] = block
         case .state(let newer): state = newer
         case .lie(let lie): lies.append(lie)
+        case .sharedTypes(let hash): sharedTypes = hash
         }
     }
 

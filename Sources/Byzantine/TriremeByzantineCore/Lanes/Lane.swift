@@ -83,6 +83,7 @@ struct Lane {
         if awaited == nil, undecidedCount > 0 { awaited = (tip.mark, now) }
         return awaited.map { now - $0.since } ?? 0
     }
+    var awaitedMark: LaneMark? { awaited?.mark }
     mutating func restartWait() { awaited = nil }
 
     /// The awaited batches that a member lacks which holds the lane up to `held`. One that lacks decided batches gets none.

@@ -14,8 +14,10 @@ struct Checkpoints {
     private let me: Int
     /// Stable and on this member's disk, or else the founding state.
     private(set) var stored: Snapshot
-    /// The one before, if a member was fetching it. The history has the blocks after it too.
-    private var former: Snapshot?
+    /// Earlier ones that a member fetches, for as long as the history has the blocks after them. Each member wants one at most.
+    private var formers: [Snapshot] = []
+    /// That one stays without its blocks too, as after a fetch of this member's own. Other members have them.
+    private var previousSlot: UInt64?
     /// The last block that the service has executed.
     private(set) var executed: Block
     /// How often this member's state has differed from a quorum's.
@@ -54,7 +56,10 @@ struct Checkpoints {
     }
     var isFetching: Bool { fetch != nil }
     var wantedSlot: UInt64? { isFetching ? target?.slot : nil }
-    var heldSlots: [UInt64] { [former?.slot, stored.slot, own?.snapshot.slot].compactMap(\.self) }
+    /// As far as they matter to a member that wants this one.
+    func heldSlots(wanted: UInt64?) -> [UInt64] {
+        [formers.first { $0.slot == wanted }?.slot, stored.slot, own?.snapshot.slot].compactMap(\.self)
+    }
     /// While this is false, the service's state must answer nothing.
     var isStateSound: Bool { !isDiverged && !needsRestore }
 
@@ -112,9 +117,9 @@ struct Checkpoints {
         piece.bytes.count <= signer.terms.batchBytes && fetch?.take(piece, from: member, signer.keys) != false
     }
 
-    func pieces(of root: Hash, from first: Int) -> [SnapshotPiece] {
-        let snapshot = [stored, own?.snapshot, former].first { $0?.checkpoint.root == root } ?? nil
-        return (0..<SnapshotFetch.piecesAtOnce).compactMap { snapshot?.piece(first &+ $0) }
+    func pieces(of root: Hash, from first: Int, count: Int) -> [SnapshotPiece] {
+        let snapshot = ([stored, own?.snapshot] + formers).first { $0?.checkpoint.root == root } ?? nil
+        return (0..<SnapshotFetch.piecesAtOnce).prefix(max(count, 0)).compactMap { snapshot?.piece(first &+ $0) }
     }
 
     // MARK: Stability
@@ -150,8 +155,8 @@ struct Checkpoints {
         store(Snapshot(state, after: target.checkpoint.block, signatures: target.signatures, signer))
     }
 
-    mutating func request(now: UInt64, timeout: UInt64) -> (message: Message, to: Int)? {
-        fetch?.request(now: now, timeout: timeout)
+    mutating func request(now: UInt64, timeout: UInt64, _ peers: Peers) -> (message: Message, to: Int)? {
+        fetch?.request(now: now, timeout: timeout, peers)
     }
 
     private mutating func noteDivergence() { if !exchange(&isDiverged, with: true) { divergences += 1 } }
@@ -163,9 +168,16 @@ struct Checkpoints {
         return snapshot
     }
 
-    mutating func noteStored(_ peers: Peers) {
+    mutating func dropUnwanted(_ peers: Peers, _ history: History) {
+        formers.removeAll { [previousSlot] in
+            !peers.want(snapshot: $0.slot) || history[$0.slot + 1] == nil && $0.slot != previousSlot
+        }
+    }
+
+    mutating func noteStored() {
         guard let snapshot = storing.take()?.snapshot else { preconditionFailure("no snapshot was being stored") }
-        former = peers.want(snapshot: stored.slot) ? stored : nil
+        formers.append(stored)
+        previousSlot = stored.slot
         if own?.snapshot.checkpoint != snapshot.checkpoint {
             (needsRestore, isDue, executed) = (true, false, snapshot.checkpoint.block)
             schedule = SnapshotSchedule(after: snapshot, signer.terms)

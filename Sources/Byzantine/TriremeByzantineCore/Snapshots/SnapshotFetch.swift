@@ -1,7 +1,7 @@
 // Fetches a stable snapshot piece by piece. A donor is asked again as long as it answers within a timeout, and otherwise the next member is.
 
 struct SnapshotFetch {
-    /// A member answers one request with so many pieces. That is more than all lanes order in a round trip, so a fetch outruns them.
+    /// A member answers one request with so many pieces at most. That is more than all lanes order in a round trip, so a fetch outruns them.
     static let piecesAtOnce: Int = 32
     private static let timeoutsMaximum: UInt64 = 64
 
@@ -17,6 +17,8 @@ struct SnapshotFetch {
     private var askedAt: UInt64?
     /// For one answer. It doubles only once more donors were slow than may lie, so a liar cannot drip its pieces.
     private var allowedTimeouts: UInt64 = 1
+    /// It halves when an answer is late, and doubles when one is quick. Otherwise several donors would send the same pieces over a slow link.
+    private var count: Int = 2
     private var slowDonors: Set<Int> = []
 
     init(_ checkpoint: Checkpoint, from donors: [Int]) {
@@ -52,22 +54,30 @@ struct SnapshotFetch {
     }
 
     /// What a late donor has given stays.
-    mutating func request(now: UInt64, timeout: UInt64) -> (message: Message, to: Int)? {
+    mutating func request(now: UInt64, timeout: UInt64, _ peers: Peers) -> (message: Message, to: Int)? {
         if let waited = askedAt.map({ now - $0 }) {
+            // An earlier release always sends all pieces.
+            let isCounted = peers[donors[0]]?.hasVersion2 == true
             if index >= askedUpTo {
                 slowDonors = []
                 if 2 * waited < allowedTimeouts * timeout { allowedTimeouts = max(allowedTimeouts / 2, 1) }
+                if 2 * waited < timeout { count = min(2 * count, Self.piecesAtOnce) }
             } else {
                 guard waited >= allowedTimeouts * timeout else { return nil }
-                slowDonors.insert(donors[0])
+                if isCounted, count > 1 { count /= 2 } else { slowDonors.insert(donors[0]) }
             }
             if slowDonors.count > donors.count / 3 {
                 (slowDonors, allowedTimeouts) = ([], min(2 * allowedTimeouts, Self.timeoutsMaximum))
             }
-            if waited >= timeout { changeDonor() }
+            if waited >= (isCounted && count < Self.piecesAtOnce ? timeout / 2 : timeout) { changeDonor() }
         }
-        (askedAt, askedUpTo) = (now, index + Self.piecesAtOnce)
-        return (.fetchPieces(root: checkpoint.root, first: index), donors[0])
+        let isFew = count < Self.piecesAtOnce && peers[donors[0]]?.hasVersion2 == true
+        (askedAt, askedUpTo) = (now, index + (isFew ? count : Self.piecesAtOnce))
+        let root = checkpoint.root
+        return (
+            isFew ? .fetchFewPieces(root: root, first: index, count: count) : .fetchPieces(root: root, first: index),
+            donors[0]
+        )
     }
 
     private mutating func changeDonor() {
@@ -78,7 +88,7 @@ struct SnapshotFetch {
     /// The same for a newer snapshot. The donor has not been quick enough for this one.
     func restarted(for newer: Checkpoint) -> SnapshotFetch {
         var fetch = SnapshotFetch(newer, from: donors)
-        fetch.allowedTimeouts = allowedTimeouts
+        (fetch.allowedTimeouts, fetch.count) = (allowedTimeouts, count)
         fetch.changeDonor()
         return fetch
     }

@@ -1,0 +1,73 @@
+// The decided blocks that this member still has, for its own execution and for members that catch up.
+
+struct History {
+    /// The hashes of so many slots fit into one message.
+    static let runSlots: Int = 1_500
+    /// The same for blocks and batches of this weight. One batch always fits.
+    private static let messageBytes: Int = 60_000
+
+    /// Consecutive slots.
+    private(set) var blocks: [HeldBlock] = []
+    /// Of the blocks after the stored snapshot, which the log has to keep.
+    private(set) var loggedBytes: Int = 0
+
+    subscript(slot: UInt64) -> HeldBlock? {
+        guard let first = blocks.first?.id.slot, slot >= first, slot - first < blocks.count else { return nil }
+        return blocks[Int(slot - first)]
+    }
+
+    /// The decided batch at this place of a lane.
+    func batch(_ mark: LaneMark, of lane: Int) -> Batch? {
+        var (low, high) = (0, blocks.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if blocks[middle].block.cut[lane].mark < mark { low = middle + 1 } else { high = middle }
+        }
+        return low < blocks.count ? blocks[low].gathered[lane].first { $0.position.mark == mark } : nil
+    }
+
+    mutating func append(_ block: HeldBlock) {
+        precondition(block.isComplete && blocks.last.map { $0.id.hash == block.block.parent } != false)
+        blocks.append(block)
+        loggedBytes += block.weight
+    }
+
+    /// So many bytes of earlier blocks stay in memory, however many snapshots they span. So backups cannot cost an absent member its history.
+    mutating func noteSnapshot(at slot: UInt64, keeping bytes: Int) {
+        let earlier = blocks.prefix { $0.id.slot <= slot }
+        var (first, left) = (earlier.count, self[slot] == nil ? 0 : bytes)
+        while first > 0, left > 0 { (first, left) = (first - 1, left - blocks[first - 1].weight) }
+        loggedBytes = blocks[earlier.count...].reduce(0) { $0 + $1.weight }
+        blocks.removeFirst(first)
+    }
+
+    /// Answers ``Message/fetchHistory(from:bytes:withBlocks:)``, and returns how many bytes that takes.
+    func sendRun(from first: UInt64, bytes: Int, withBlocks: Bool, send: (Message) -> Void) -> Int {
+        var (run, weight) = ([HeldBlock](), 0)
+        while weight < bytes, run.count < Self.runSlots, let block = self[first &+ UInt64(run.count)] {
+            run.append(block)
+            weight += block.weight
+        }
+        guard !run.isEmpty else { return 0 }
+        send(.decided(from: first, run.map(\.id.hash)))
+        guard withBlocks else { return run.count * MemoryLayout<Hash>.size }
+        var (blocks, batches, used) = ([Block](), [SignedBatch](), 0)
+        func makeRoom(for weight: Int) {
+            if used > 0, used + weight > Self.messageBytes {
+                send(.history(exchange(&blocks, with: []), exchange(&batches, with: [])))
+                used = 0
+            }
+            used += weight
+        }
+        for block in run {
+            makeRoom(for: HeldBlock.overheadBytes)
+            blocks.append(block.block)
+            for batch in block.batches {
+                makeRoom(for: batch.weight)
+                batches.append(batch.signed)
+            }
+        }
+        send(.history(blocks, batches))
+        return weight
+    }
+}

@@ -1,0 +1,87 @@
+// Runs of history, round trips, and the blocks of a stale backup, one rule at a time.
+import Testing
+import TriremeByzantineCore
+
+@Suite struct DistanceRuleTests {
+    /// The others have decided a hundred slots, each with a batch of member 1. The core has asked member 0 for them.
+    private func behind(isAsked: Bool = true) -> (scene: Scene, blocks: [Block], batches: [SignedBatch]) {
+        let scene = Scene()
+        var (blocks, batches) = ([Block](), [Batch]())
+        for _ in 0..<100 {
+            batches.append(scene.batch(of: 1, after: batches.last?.position))
+            blocks.append(scene.block(after: blocks.last ?? scene.root, batches[batches.count - 1]))
+        }
+        scene.tell(from: [0, 1]) { status, _ in (status.decidedSlot, status.hasVersion2) = (100, isAsked) }
+        return (scene, blocks, batches.map(\.signed))
+    }
+
+    @Test func aRunIsDecidedOnceTwoMembersHaveToldItsHashes() {
+        let (scene, blocks, batches) = behind()
+        scene.receive(.history(blocks, batches), from: 0)
+        scene.receive(.decided(from: 1, blocks.map { scene.id($0).hash }), from: 0)
+        #expect(scene.core.report.decidedSlot == 0)
+        scene.receive(.decided(from: 1, blocks.map { scene.id($0).hash }), from: 1)
+        #expect(scene.core.report.decidedSlot == 100 && scene.askedForBlocks.isEmpty)
+    }
+
+    @Test func aRunWithAFalseSignatureIsInvalid() {
+        let (scene, blocks, batches) = behind()
+        var forged = batches
+        forged[7].signature = batches[8].signature
+        scene.receive(.history(blocks, forged), from: 0)
+        // A batch that no decided block needs costs no check.
+        #expect(scene.core.report.members[0].invalidMessages == 0)
+        for member in 0...1 { scene.receive(.decided(from: 1, blocks.map { scene.id($0).hash }), from: member) }
+        #expect(scene.core.report.members[0].invalidMessages == 1 && scene.core.report.decidedSlot == 7)
+    }
+
+    @Test func aMemberRepeatsItsBatchSoonAfterAnOutage() {
+        let scene = Scene()
+        scene.tell(from: [0, 1, 2]) { status, _ in status.hasVersion2 = true }
+        scene.core.seal([1])
+        scene.step(milliseconds: 3_000)
+        scene.tell(from: [0]) { status, _ in status.hasVersion2 = true }
+        let before = scene.sentBatches.count
+        for member in 0...2 { scene.receive(.pong(scene.core.report.now), from: member) }
+        scene.step(milliseconds: 10)
+        scene.tell(from: [0, 1, 2])
+        scene.step(milliseconds: 50)
+        scene.tell(from: [0])
+        #expect(scene.sentBatches.count > before + 2)
+    }
+
+    @Test func anEarlierReleaseGetsNoNewMessageAndAnUnaskedRunIsDropped() {
+        let (scene, blocks, batches) = behind(isAsked: false)
+        scene.step(milliseconds: 500)
+        #expect(scene.sent.allSatisfy { if case .status = $0 { true } else { false } })
+        scene.receive(.history(blocks, batches), from: 0)
+        #expect(scene.core.heldBytes == 0)
+    }
+
+    @Test(arguments: [(1, 150_000), (2, 1_200_000)] as [(Int, UInt64)]) func theTimeoutFollowsTheRoundTripToAQuorum(
+        far: Int, timeout: UInt64
+    ) {
+        let scene = Scene()
+        scene.step(milliseconds: 200)
+        scene.tell(from: [0, 1, 2]) { status, _ in status.hasVersion2 = true }
+        scene.step(milliseconds: 10)
+        for member in 0...2 { scene.receive(.pong(scene.core.report.now - (member < far ? 100_000 : 0)), from: member) }
+        scene.pause(milliseconds: 10)
+        scene.step()
+        #expect(scene.core.report.timeout == timeout)
+    }
+
+    @Test func theBlocksOfAStaleBackupNeedAQuorumAndTheirSnapshot() throws {
+        let scene = Scene()
+        let batch = scene.batch(of: 1)
+        let block = scene.block(after: scene.root, batch)
+        scene.propose(block, batch)
+        scene.prepare(block, by: [0, 1])
+        let tail = try #require(scene.core.logTail)
+        #expect(tail.verified(after: scene.founding, scene.signers[0])?.map(\.block) == [block])
+        #expect(tail.verified(after: Snapshot(founding: [9], scene.signers[0]), scene.signers[0]) == nil)
+        var other = Scene.terms
+        other.identity = Hash(1, 0, 0, 0)
+        #expect(tail.verified(after: scene.founding, Signer(scene.signers[0].keys, other)) == nil)
+    }
+}
