@@ -173,7 +173,7 @@ tuning-test: simulator library test-setup
 # its word, and then fails. It reads from the program instead: grep -q WORD <(PROGRAM).
 lint: test-setup
 	pyflakes3 $(TYPED_PYTHON) Tests/EndToEnd/sites.py Tests/EndToEnd/consortium-links.py Tests/EndToEnd/register-client.py Tests/Chaos/changes.py Tests/Chaos/kept.py \
-	  Tests/EndToEnd/addresses.py Tests/Kernel/guest.py
+	  Tests/EndToEnd/addresses.py Tests/Kernel/guest.py Tests/EndToEnd/consortium-upgrade.py
 	mypy --strict --scripts-are-modules --cache-dir .build/mypy $(TYPED_PYTHON)
 	swift format lint --strict --parallel --recursive Package.swift Sources Tools $(filter-out Tests/Compatibility/,$(wildcard Tests/*/)) Examples Benchmarks
 	Tests/lint-rust

@@ -107,6 +107,7 @@ LONG: list[Stage] = [
     slow(Load.COMPUTES, "build-memory", "make memory-build"),
     slow(Load.COMPUTES, "build-races", "make race-build"),
     real("upgrade", "Tests/EndToEnd/upgrade.sh", "build-older"),
+    real("byzantine-upgrade", "Tests/EndToEnd/consortium-upgrade.sh", "build-older"),
     real("lossy-upgrade", "Tests/EndToEnd/switch.sh upgrade", "build-older"),
     real("released-programs", "for part in swift languages large-data archives; do Tests/Compatibility/run $part; done", "build-suites"),
     real("registers", "Tests/EndToEnd/registers.sh"),
