@@ -19,6 +19,7 @@ package final class ByzantineCore {
     @exclusivity(unchecked) private var voice: Voice
     @exclusivity(unchecked) private var budget: DonorBudget
     @exclusivity(unchecked) private var roundTrips: RoundTrips
+    @exclusivity(unchecked) private var window: SendWindow
     @exclusivity(unchecked) private var reports: Reports
     @exclusivity(unchecked) private var historyFetch: HistoryFetch
     /// This member's newest batch, or the start of its generation.
@@ -27,6 +28,8 @@ package final class ByzantineCore {
     private var decidedAt: UInt64 = 0
     /// The last time at which this member was not behind, or was cut off.
     private var excusedAt: UInt64 = 0
+    /// Of any lane for its decision, in this step.
+    private var longestWait: UInt64 = 0
     /// The last time at which the own awaited batches were still on their way to the others.
     private var sendingAt: UInt64 = 0
 
@@ -49,6 +52,7 @@ package final class ByzantineCore {
         (roundTrips, reports, historyFetch) = (
             RoundTrips(signer.terms), Reports(signer.terms), HistoryFetch(signer.terms)
         )
+        window = SendWindow(settings, signer.terms)
         log.add(.append(.sharedTypes(settings.sharedTypes)))
         beginGeneration(hasLostVotes: hasLostVotes)
         follow(ground.tree.root)
@@ -80,7 +84,9 @@ package final class ByzantineCore {
     /// The host writes it to its disk, and then calls ``noteSnapshotStored()``.
     package func takeSnapshotToStore() -> Snapshot? { checkpoints.takeSnapshotToStore() }
     /// How long the host may wait for the next call of ``advance(now:wallClock:)``.
-    package var idleTime: UInt64 { max(min(voice.heartbeatAt, ground.tree.dueAt), timer.now) - timer.now }
+    package var idleTime: UInt64 {
+        min(max(min(voice.heartbeatAt, ground.tree.dueAt), timer.now) - timer.now, settings.heartbeat)
+    }
     package var isStateSound: Bool { checkpoints.isStateSound }
     package var storedSnapshot: Snapshot { checkpoints.stored }
     /// From that snapshot to this member's lock.
@@ -134,7 +140,8 @@ package final class ByzantineCore {
     package var undecidedOwnBatches: Int { ground.lanes[me].undecidedCount }
     /// A generation is durable before its first batch leaves ◆. Else a restart could use it again, and fork the lane.
     package var maySeal: Bool {
-        log.durable?.generation == sealed.mark.generation && undecidedOwnBatches < settings.windowBatches
+        log.durable?.generation == sealed.mark.generation
+            && undecidedOwnBatches < window.batches(isDistant: timer.roundTrip > settings.heartbeat)
     }
 
     /// Signs and sends the member's next batch.
@@ -237,6 +244,7 @@ package final class ByzantineCore {
             status.checkpoint.map({ checkpoints.note($0, of: member) }) != false
         else { return false }
         ground.peers.note(status, of: member, now: timer.now, wallClock: ground.wallClock)
+        window.note(queued: queued, for: member)
         reports.note(status.reported, from: status.reportedFrom, of: member)
         if let prepare = status.prepare {
             // A leader's prepare repeats its proposal.
@@ -266,6 +274,7 @@ package final class ByzantineCore {
         let batch = Batch(signed, signer.keys)
         guard signer.isValid(batch.claim, by: member) else { return false }
         if let known, known.position != batch.position { _ = note(Lie(of: member, known.claim, batch.claim)) }
+        if member == sender, isTaken || isEarly { ground.peers.noteOwnBatch(of: member, now: timer.now) }
         if isTaken { ground.lanes[member].add(batch, from: sender) }
         if isEarly { ground.tree.backlog.add(batch, isChecked: true, from: sender) }
         ground.tree.offer(batch, from: sender, ground.lanes)
@@ -345,8 +354,9 @@ package final class ByzantineCore {
         if log.isDue(agreement.state, forDecision: checkpoints.isDue || timer.now - decidedAt >= settings.heartbeat) {
             log.store(agreement.state, after: voted)
         }
-        ground.tree.endStep(now: timer.now, retry: timer.retry) { voice.send($0, to: [$1]) }
-        voice.sendStatus(now: timer.now, decided: decided.slot, checkpoints, ground, history)
+        requestGaps()
+        voice.sendStatus(
+            now: timer.now, heartbeat: timer.heartbeat, decided: decided.slot, checkpoints, ground, history)
     }
 
     /// A member waits for all that it has voted for, also from its log or its backlog. Else the only one that has seen the decision would complain alone.
@@ -374,6 +384,17 @@ package final class ByzantineCore {
         checkpoints.review(decidedSlot: decided.slot, isStalled: isStalled, ground.peers)
         if let (request, donor) = checkpoints.request(now: timer.now, timeout: timer.timeout, ground.peers) {
             voice.send(request, to: [donor])
+        }
+    }
+
+    /// One of an origin's links is always the slowest. A second copy of what waits there would only slow it further.
+    private func requestGaps() {
+        let isPatient = longestWait < timer.timeout / 2 && ground.peers.areAhead(of: decided.slot)
+        let (peers, since) = (ground.peers, timer.now - min(timer.now, 2 * timer.spread))
+        ground.tree.endStep(now: timer.now, retry: timer.retry) {
+            isPatient && peers.isOnlyLate($0, since: since)
+        } send: {
+            voice.send($0, to: [$1])
         }
     }
 
@@ -466,6 +487,7 @@ package final class ByzantineCore {
         let isExcused =
             isNewView || !ground.peers.haveStarted
             || ground.peers.areAhead(of: decided.slot + (checkpoints.isFetching ? 0 : ClusterTerms.slotWindow))
+        longestWait = 0
         for lane in ground.lanes.indices {
             if isExcused { ground.lanes[lane].restartWait() }
             var waited = ground.lanes[lane].waited(now: timer.now)
@@ -474,7 +496,8 @@ package final class ByzantineCore {
                 if !ground.peers.hold(mark, of: me) { sendingAt = timer.now }
                 waited = min(waited, timer.now - sendingAt)
             }
-            if waited > timer.timeout { agreement.complain() }
+            longestWait = max(longestWait, waited)
         }
+        if longestWait > timer.timeout { agreement.complain() }
     }
 }

@@ -4,7 +4,6 @@ struct Voice {
     /// A member that is far behind gets so many of the newest slots with each status. So a lost status leaves no gap.
     private static let newestSlots: UInt64 = 4
 
-    private let settings: MemberSettings
     private let signer: Signer
     private var outbox: [ByzantineCore.Outgoing] = []
     private var status: Status = Status()
@@ -15,7 +14,7 @@ struct Voice {
     private(set) var viewChange: Message?
 
     init(_ settings: MemberSettings, _ signer: Signer) {
-        (self.settings, self.signer, status.newestVersion) = (settings, signer, settings.versions.upperBound)
+        (self.signer, status.newestVersion) = (signer, settings.versions.upperBound)
     }
 
     mutating func send(_ message: Message, to receivers: [Int]) {
@@ -47,13 +46,14 @@ struct Voice {
 
     /// Sends each member a status, if this one has news or a heartbeat is due.
     mutating func sendStatus(
-        now: UInt64, decided: UInt64, _ checkpoints: Checkpoints, _ ground: Agreement.Ground, _ history: History
+        now: UInt64, heartbeat: UInt64, decided: UInt64, _ checkpoints: Checkpoints, _ ground: Agreement.Ground,
+        _ history: History
     ) {
         guard
             isStatusDue || now >= heartbeatAt || decided != status.decidedSlot
                 || checkpoints.ownClaim != status.checkpoint
         else { return }
-        (isStatusDue, heartbeatAt) = (false, now + settings.heartbeat)
+        (isStatusDue, heartbeatAt) = (false, now + heartbeat)
         // Before that, the status would hide a wish that an earlier start has told.
         guard durable != nil else { return }
         (status.decidedSlot, status.held, status.liars) = (decided, ground.lanes.map(\.tip.mark), ground.peers.liars)

@@ -139,13 +139,20 @@ struct BlockTree {
     }
 
     /// Ends a step: it sends the requests that are due, and drops what no goal needs.
-    mutating func endStep(now: UInt64, retry: UInt64, send: (Message, _ to: Int) -> Void) {
+    ///
+    /// - Parameter isComing: whether a lane's batches need no request yet.
+    mutating func endStep(
+        now: UInt64, retry: UInt64, isComing: (_ lane: Int) -> Bool, send: (Message, _ to: Int) -> Void
+    ) {
         var open: [Gap: Request] = [:]
         donors.forget(now: now, retry: retry)
         for (gap, from, sources) in gaps where gap.block.slot > root.id.slot {
             var request = requests.removeValue(forKey: gap) ?? Request(dueAt: now + sources.delay)
             // The waits were longer while this member heard nobody.
             request.dueAt = min(request.dueAt, now + max(retry, sources.delay))
+            if request.dueAt <= now, request.sent == nil, gap.lane.map(isComing) == true {
+                request.dueAt = now + retry / 8
+            }
             if request.dueAt <= now, let (donor, since) = request.sent {
                 donors.noteTimeout(of: donor, after: now - since)
             }

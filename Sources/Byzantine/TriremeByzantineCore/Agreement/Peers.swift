@@ -4,6 +4,9 @@ struct Peers {
     private struct Peer {
         var status: Status?
         var heardAt: UInt64 = 0
+        /// When its decided slot last rose, and when it last sent a new batch of its own.
+        var decidedAt: UInt64 = 0
+        var deliveredAt: UInt64 = 0
         /// This member's wall clock at its last step before that status.
         var wallClock: UInt64 = 0
         /// The highest that it has told. An honest member's wish never falls, but its statuses may overtake each other.
@@ -28,8 +31,15 @@ struct Peers {
     func heardAt(_ member: Int) -> UInt64? { all[member].status.map { _ in all[member].heardAt } }
 
     mutating func note(_ status: Status, of member: Int, now: UInt64, wallClock: UInt64) {
+        if status.decidedSlot > all[member].status?.decidedSlot ?? 0 { all[member].decidedAt = now }
         (all[member].status, all[member].heardAt, all[member].wallClock) = (status, now, wallClock)
         all[member].wish = max(all[member].wish, status.wish)
+    }
+
+    mutating func noteOwnBatch(of member: Int, now: UInt64) { all[member].deliveredAt = now }
+    /// Whether that origin's batches keep coming, and an honest member keeps deciding without this one.
+    func isOnlyLate(_ origin: Int, since time: UInt64) -> Bool {
+        all[origin].deliveredAt > time && all.count { $0.decidedAt > time } > terms.faults
     }
 
     func hasOtherClock(_ member: Int, wallClock: UInt64) -> Bool {

@@ -26,6 +26,8 @@ struct ViewTimer {
     var retry: UInt64 { UInt64((Double(timeout) * Double(firstTimeout)).squareRoot()) / 4 }
     /// A batch that one member has may take so much longer to reach another. Its origin's links have queues, and repair what they lose.
     var spread: UInt64 { min(3 * roundTrip, firstTimeout / 4) }
+    /// Statuses would take a good part of a slow link, and repeating one within a round trip gains little.
+    var heartbeat: UInt64 { min(max(roundTrip, settings.heartbeat), 5 * settings.heartbeat) }
 
     mutating func advance(to time: UInt64) {
         now += min(time - (exchange(&hostTime, with: time) ?? time), 2 * settings.heartbeat)
