@@ -16,7 +16,7 @@ import TriremeByzantineSimulator
     }
 
     /// In each of these the far member once stayed behind for good.
-    @Test(arguments: [4, 5, 9] as [UInt64]) func aFarMemberCatchesUpUnderLoad(seed: UInt64) {
+    @Test(arguments: [4, 5, 9, 9_597] as [UInt64]) func aFarMemberCatchesUpUnderLoad(seed: UInt64) {
         #expect(ByzantineRun(.farFirm(seed: seed)).violation == nil)
     }
 

@@ -50,7 +50,8 @@ struct ByzantineReferee {
         guard scenario.isCalm, scenario.distances == nil else { return }
         for batch in block.batches where batch.signed.member == member.id {
             let number = SimulatedService.number(in: batch.signed.payload)
-            guard number > 0, case let waited = now - commands[Int(number) - 1].sealedAt, waited > 1_000_000 else {
+            guard number > 0, case let waited = now - commands[Int(number) - 1].sealedAt, waited > scenario.calmBound
+            else {
                 continue
             }
             report("a command of member \(member.id) has waited for \(waited / 1_000) ms")

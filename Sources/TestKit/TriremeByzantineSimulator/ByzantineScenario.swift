@@ -23,8 +23,10 @@ package struct ByzantineScenario: Sendable {
     package let seed: UInt64
     package var members: Int
     package var liars: [Int: Conduct] = [:]
-    /// Nothing goes wrong but the liars. Without distances, each honest command then has to be answered within a second.
+    /// Nothing goes wrong but the liars. Without distances, each honest command then has to be answered within ``calmBound``.
     package var isCalm: Bool
+    /// A second, and more where the timeout follows the round trips.
+    var calmBound: UInt64 { max(1_000_000, 200 * delay) }
     /// Whether the liars leave room for one honest member that loses its disk or its state.
     var hasSpareFault: Bool { liars.count < (members - 1) / 3 }
     private(set) var faultsEndAt: UInt64
@@ -125,6 +127,8 @@ package struct ByzantineScenario: Sendable {
         // After the longer absence, the others have dropped the history that it needs.
         (scenario.faultsEndAt, scenario.snapshotIntervalBytes) = (random.oneOf([3_500_000, 16_000_000]), 120_000)
         scenario.progressBound = 25_000_000
+        // Twins make slots faster than that link carries them, so no history would last for a fetch.
+        scenario.liars = scenario.liars.mapValues { $0 == .twins ? .withholds : $0 }
         return scenario
     }
 

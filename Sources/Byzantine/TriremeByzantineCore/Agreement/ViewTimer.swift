@@ -26,6 +26,8 @@ struct ViewTimer {
     var retry: UInt64 { UInt64((Double(timeout) * Double(firstTimeout)).squareRoot()) / 4 }
     /// A batch that one member has may take so much longer to reach another. Its origin's links have queues, and repair what they lose.
     var spread: UInt64 { min(3 * roundTrip, firstTimeout / 4) }
+    /// After so long a pause in an answer, the rest of it is lost.
+    var silence: UInt64 { max(spread, settings.timeout / 2) }
     /// Statuses would take a good part of a slow link, and repeating one within a round trip gains little.
     var heartbeat: UInt64 { min(max(roundTrip, settings.heartbeat), 5 * settings.heartbeat) }
 

@@ -6,9 +6,13 @@ struct HistoryFetch {
         let donor: Int
         let first: UInt64
         let since: UInt64
+        /// Otherwise it is only for hashes, since the members that say they are far ahead may all lie.
+        let withBlocks: Bool
         /// As the donor tells it.
         var lastSlot: UInt64 = .max
         var decidedBytes: Int = 0
+        /// When the donor's last part came.
+        var partAt: UInt64?
     }
 
     private let terms: ClusterTerms
@@ -36,6 +40,7 @@ struct HistoryFetch {
     mutating func take(bytes: Int, from member: Int, now: UInt64) -> Bool {
         credits[member] = max(credits[member] - bytes, -1)
         if credits[member] >= 0 { hope?.since = now }
+        if member == round?.donor { round?.partAt = now }
         return credits[member] >= 0
     }
 
@@ -44,12 +49,15 @@ struct HistoryFetch {
         after slot: UInt64, from sources: [Int], _ reports: Reports, _ timer: ViewTimer,
         send: (Message, _ to: Int) -> Void
     ) {
+        let withBlocks = sources.count > terms.faults
+        if withBlocks, round?.withBlocks == false { round = nil }
         if let round {
             let (waited, isWhole) = (timer.now - round.since, slot >= round.lastSlot)
             // A small message may be lost. Hashes come first, so their lack does not mean a slow link.
             let lacksHashes =
                 waited >= 2 * timer.retry && (round.lastSlot == .max || reports.block(at: slot + 1) == nil)
-            guard isWhole || lacksHashes || waited >= timer.timeout else { return }
+            let lacksPart = round.partAt.map { timer.now - $0 >= timer.silence } ?? (waited >= 2 * timer.silence)
+            guard isWhole || lacksHashes || lacksPart || waited >= timer.timeout else { return }
             // What counts is the time for a byte, so a liar gains nothing by a short run.
             donors.noteAnswer(of: round.donor, after: waited * UInt64(terms.runBytes / (round.decidedBytes + 1) + 1))
             if !isWhole, !lacksHashes { runBytes = max(runBytes / 2, terms.runBytes / 32) }
@@ -60,12 +68,13 @@ struct HistoryFetch {
         guard let donor = donors.best(of: sources) else { return }
         if hope?.first != slot + 1 { hope = (slot + 1, timer.now) }
         (round, credits[donor]) = (
-            Round(donor: donor, first: slot + 1, since: timer.now), 2 * terms.runBytes + terms.blockBytes
+            Round(donor: donor, first: slot + 1, since: timer.now, withBlocks: withBlocks),
+            2 * terms.runBytes + terms.blockBytes
         )
         for member in sources {
             send(
                 .fetchHistory(
-                    from: slot + 1, bytes: runBytes, withBlocks: member == donor && sources.count > terms.faults),
+                    from: slot + 1, bytes: runBytes, withBlocks: member == donor && withBlocks),
                 member)
         }
     }
