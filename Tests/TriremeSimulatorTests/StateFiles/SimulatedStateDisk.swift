@@ -74,10 +74,10 @@ final class SimulatedStateDisk: StateDisk, @unchecked Sendable {
         file.flushed = file.bytes
     }
 
-    /// Changes each list of tables, which a start copies, so that it names its second table in the place of the first.
-    func rotLists() {
+    /// Changes each list of tables, which a start copies, so that its first two tables swap places, or it names the second twice.
+    func rotLists(swaps: Bool) {
         for (name, file) in entries where name.hasPrefix("files/") && (2..<100).contains(file.bytes.count) {
-            file.bytes[0] = file.bytes[1]
+            if swaps { file.bytes.swapAt(0, 1) } else { file.bytes[0] = file.bytes[1] }
             file.flushed = file.bytes
         }
     }

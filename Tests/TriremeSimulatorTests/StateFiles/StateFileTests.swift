@@ -184,14 +184,14 @@ struct StateFileTests {
         #expect(cluster.endings.count == 1)
     }
 
-    @Test func damageInAFileThatAStartCopiesIsFoundBeforeItServes() throws {
+    @Test(arguments: [true, false]) func damageInAFileThatAStartCopiesIsFoundBeforeItServes(opens: Bool) throws {
         let cluster = try FileCluster(seed: 1)
         for _ in 0..<3 {
             try cluster.submit(8)
             try cluster.snapshot(0, 1, 2)
         }
         cluster.keepAway(1)
-        cluster.disks[1].rotLists()
+        cluster.disks[1].rotLists(swaps: opens)
         cluster.bringBack(1)
         try cluster.wait(for: "a repair") { cluster.members[1]?.engine.counters.snapshotsInstalled == 1 }
         try cluster.check()

@@ -94,12 +94,17 @@ package final class FileStore: @unchecked Sendable {
             try disk.link(disk.name(of: file), as: "saved/\(file.partition)/\(file.name)")
             found[file.id] = (file, status)
         }
-        for partition in 0..<partitions {
-            let isSaved = found.values.contains { $0.file.partition == partition }
-            try body(
-                partition, disk.path(of: "\(work)/\(partition)"), isSaved ? disk.path(of: "saved/\(partition)") : nil)
+        let opening = Result {
+            for partition in 0..<partitions {
+                let isSaved = found.values.contains { $0.file.partition == partition }
+                try body(
+                    partition, disk.path(of: "\(work)/\(partition)"),
+                    isSaved ? disk.path(of: "saved/\(partition)") : nil)
+            }
         }
+        // Damage may be why the state machine has failed, and a fetch heals that.
         if let manifest { try checkCopied(manifest, statuses: found.mapValues(\.status), into: work, partitions) }
+        try opening.get()
         whole = found
         for name in try disk.names(in: "") where name == "saved" || name.hasPrefix("work-") && name != work {
             try disk.remove(name)
@@ -107,7 +112,9 @@ package final class FileStore: @unchecked Sendable {
     }
 
     /// Reads each file that the state machine has not linked ◆. The next snapshot would give a damaged copy new checksums, and nobody would ever know.
-    private func checkCopied(_ manifest: FileManifest, statuses: [UInt128: FileStatus], into work: String, _ partitions: Int) throws(StorageError) {
+    private func checkCopied(
+        _ manifest: FileManifest, statuses: [UInt128: FileStatus], into work: String, _ partitions: Int
+    ) throws(StorageError) {
         var linked: Set<UInt64> = []
         for partition in 0..<partitions {
             for name in try disk.names(in: "\(work)/\(partition)") {
@@ -159,7 +166,8 @@ package final class FileStore: @unchecked Sendable {
             guard try disk.status(of: disk.name(of: file)) == status else {
                 throw disk.damage(
                     of: file,
-                    "has changed or vanished since a snapshot took it; let no other program touch that folder, and have the state machine copy each file that it changes")
+                    "has changed or vanished since a snapshot took it; let no other program touch that folder, and have the state machine copy each file that it changes"
+                )
             }
             known[status.inode] = file
         }
