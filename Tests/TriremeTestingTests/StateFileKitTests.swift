@@ -57,7 +57,7 @@ struct StateFileKitTests {
         }
         #expect(inCheck?.message == "the state machine has failed: the disk is gone")
         let inCluster = #expect(throws: SimulationFailure.self) {
-            try simulate({ Failing() }, seeds: 1...1) { _ = try $0.submit([2]) }
+            try simulate(Failing.init, seeds: 1...1) { _ = try $0.submit([2]) }
         }
         #expect(inCluster?.description.contains("the state machine has failed: the disk is gone") == true)
         #expect(!failReplica(because: "nobody has called"))

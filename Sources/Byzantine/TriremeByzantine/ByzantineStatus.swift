@@ -82,14 +82,18 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
             let isHeard = member.isHeard
             return Member(
                 id: id, isHeard: isHeard,
-                isVoting: isHeard && member.hasBase && !member.hasOtherFounding && !member.hasOtherClock && !areBehind[id],
+                isVoting: isHeard && member.hasBase && !member.hasOtherFounding && !member.hasOtherClock
+                    && !areBehind[id],
                 isBehind: isHeard && areBehind[id],
-                newestVersion: Int(clamping: id == setup.settings.me ? setup.settings.versions.upperBound : member.newestVersion),
+                newestVersion: Int(
+                    clamping: id == setup.settings.me ? setup.settings.versions.upperBound : member.newestVersion),
                 executedBytes: tallies[id].bytes, refusedCommands: tallies[id].refusedCommands,
                 decidedSlot: member.decidedSlot,
                 lie: member.lie.map(Self.sentence), invalidMessages: member.invalidMessages)
         }
-        isReady = members.count(where: \.isVoting) >= setup.terms.quorum && !areBehind[id] && report.isStateSound && !report.isFetchingSnapshot
+        isReady =
+            members.count(where: \.isVoting) >= setup.terms.quorum && !areBehind[id] && report.isStateSound
+            && !report.isFetchingSnapshot
     }
 
     private static func sentence(_ lie: Lie) -> String {
@@ -101,7 +105,8 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
 
     /// One line for this member, and one for each other.
     public var description: String {
-        let isBehind = members.contains { $0.id == id && $0.isBehind } && members.contains { $0.decidedSlot > executedSlot }
+        let isBehind =
+            members.contains { $0.id == id && $0.isBehind } && members.contains { $0.decidedSlot > executedSlot }
         let reason = stall ?? (isBehind ? "it catches up" : nil)
         let standing =
             failure.map { "has ended (\($0))" }
@@ -113,7 +118,8 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
         let others = members.filter { $0.id != id }.map { member in
             "member \(member.id) "
                 + (member.isHeard
-                    ? "\(member.isVoting ? "votes" : member.isBehind ? "is behind" : "does not vote"), decided \(member.decidedSlot)" : "is not heard")
+                    ? "\(member.isVoting ? "votes" : member.isBehind ? "is behind" : "does not vote"), decided \(member.decidedSlot)"
+                    : "is not heard")
                 + ", \(member.executedBytes) bytes executed"
                 + (member.refusedCommands > 0 ? ", \(member.refusedCommands) commands refused" : "")
                 + (versionHolders.contains(member.id) ? ", holds version \(version + 1) back" : "")
@@ -149,9 +155,13 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
                 "divergences_total", "Times that this member's state has differed from a quorum's.", own(divergences)),
             family("member_heard", "1 while the member's statuses arrive.", each { $0.isHeard ? 1 : 0 }),
             family("member_behind", "1 while the member is heard, and has to catch up.", each { $0.isBehind ? 1 : 0 }),
-            family("member_version", "The newest version of the service that the member has.", each { UInt64($0.newestVersion) }),
+            family(
+                "member_version", "The newest version of the service that the member has.",
+                each { UInt64($0.newestVersion) }),
             family("member_executed_bytes_total", "Bytes of the member's executed batches.", each(\.executedBytes)),
-            family("member_refused_commands_total", "The member's commands that never reached the service.", each(\.refusedCommands)),
+            family(
+                "member_refused_commands_total", "The member's commands that never reached the service.",
+                each(\.refusedCommands)),
             family("member_lied", "1 once the member has provably lied.", each { $0.lie == nil ? 0 : 1 }),
             family(
                 "invalid_messages_total", "The member's messages that were malformed or falsely signed.",

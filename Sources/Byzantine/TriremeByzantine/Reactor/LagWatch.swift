@@ -12,7 +12,10 @@ struct LagWatch {
 
     /// - Parameter slot: the member's; `nil` while it is not heard.
     mutating func note(slot: UInt64?, decidedSlot: UInt64, now: UInt64) {
-        guard let slot else { return (goal, isBehind) = (nil, true) }
+        guard let slot else {
+            (goal, isBehind) = (nil, true)
+            return
+        }
         let (wanted, since) = goal ?? (decidedSlot, now)
         if now - since > limitMicroseconds { isBehind = true } else if slot >= wanted { isBehind = false }
         goal = slot >= wanted ? nil : (wanted, since)

@@ -62,7 +62,9 @@ package enum MemberCoding {
     }
 
     /// Takes a length, and so many bytes.
-    private static func takeCounted<Length: FixedWidthInteger & BitwiseCopyable>(by _: Length.Type, from rest: inout UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
+    private static func takeCounted<Length: FixedWidthInteger & BitwiseCopyable>(
+        by _: Length.Type, from rest: inout UnsafeRawBufferPointer
+    ) -> UnsafeRawBufferPointer? {
         let start = MemoryLayout<Length>.size
         guard rest.count >= start, case let length = Length(littleEndian: rest.loadUnaligned(as: Length.self)),
             length <= rest.count - start

@@ -24,7 +24,8 @@ struct StatusReporter {
     init(_ shared: MemberShare) {
         (self.shared, last) = (shared, ByzantineStatus(id: shared.setup.settings.me))
         stalls = StallWatch(faults: shared.setup.terms.faults, timeout: shared.setup.settings.timeout)
-        lags = Array(repeating: LagWatch(limitMicroseconds: stalls.limitMicroseconds), count: shared.setup.terms.members)
+        lags = Array(
+            repeating: LagWatch(limitMicroseconds: stalls.limitMicroseconds), count: shared.setup.terms.members)
     }
 
     /// Returns the status if a new one was due.

@@ -169,7 +169,8 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
         }
     }
 
-    private func apply(_ batch: SignedBatch, isAwaited: Bool, publish: (borrowing EventWriter, _ commands: Int) -> Void) {
+    private func apply(_ batch: SignedBatch, isAwaited: Bool, publish: (borrowing EventWriter, _ commands: Int) -> Void)
+    {
         let count = Self.commandCount(in: batch.payload)
         replies.removeAll()
         replies.beginBatch(count: count, isWanted: isAwaited)

@@ -81,8 +81,10 @@ package enum DirectoryEntries {
         }
         var failure: Int32 = 0
         while failure == 0, let entry = readdir(directory) {
-            let name = UnsafeRawPointer(entry).advanced(by: MemoryLayout<dirent>.offset(of: \.d_name) ?? 0).assumingMemoryBound(to: CChar.self)
-            guard strcmp(name, ".") != 0, strcmp(name, "..") != 0, unlinkat(folder, name, 0) != 0, errno != ENOENT else { continue }
+            let name = UnsafeRawPointer(entry).advanced(by: MemoryLayout<dirent>.offset(of: \.d_name) ?? 0)
+                .assumingMemoryBound(to: CChar.self)
+            guard strcmp(name, ".") != 0, strcmp(name, "..") != 0, unlinkat(folder, name, 0) != 0, errno != ENOENT
+            else { continue }
             let isGone =
                 errno == EISDIR && empty(folder: openat(folder, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC))
                 && unlinkat(folder, name, AT_REMOVEDIR) == 0

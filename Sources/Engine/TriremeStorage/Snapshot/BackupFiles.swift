@@ -135,7 +135,10 @@ struct BackupFiles {
             case .disk(let disk):
                 do { try disk.read(block, into: memory.start) } catch {
                     guard error.code == .damaged else { throw error }
-                    throw StorageError(.io, "\(error), so the backup would be damaged: back up another replica. To repair this one, create the empty file \(disk.path(of: StateFolder.damagedName)), and restart it")
+                    throw StorageError(
+                        .io,
+                        "\(error), so the backup would be damaged: back up another replica. To repair this one, create the empty file \(disk.path(of: StateFolder.damagedName)), and restart it"
+                    )
                 }
             case .backup(let backup):
                 let (reader, bytes) = (
@@ -143,10 +146,13 @@ struct BackupFiles {
                 )
                 let isWhole = try reader.read(into: bytes) == block.bytes
                 guard isWhole, block.matches(memory.start) else {
-                    let what = isWhole ? "its file \(file.name.debugDescription) does not match its checksum" : "it ends early"
+                    let what =
+                        isWhole ? "its file \(file.name.debugDescription) does not match its checksum" : "it ends early"
                     guard pooled != nil else { throw reader.place.damaged(what) }
                     throw StorageError(
-                        .damaged, "\(reader.place) in the pool is damaged: \(what); delete it, and take a new backup of the same member")
+                        .damaged,
+                        "\(reader.place) in the pool is damaged: \(what); delete it, and take a new backup of the same member"
+                    )
                 }
             }
             try sink(block, memory.first(block.bytes))

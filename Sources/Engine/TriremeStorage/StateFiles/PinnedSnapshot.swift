@@ -40,7 +40,9 @@ extension StateFolder {
         var (reader, found) = (ManifestReader(level: file.description.cut.versions.level), [String]())
         // The check of the log reports a damaged payload.
         try? device.readSnapshot(file) { (piece, isLast) throws(StorageError) in
-            guard try reader.take(piece, isLast: isLast) == nil else { throw StorageError(.interrupted, "no manifest follows") }
+            guard try reader.take(piece, isLast: isLast) == nil else {
+                throw StorageError(.interrupted, "no manifest follows")
+            }
         }
         guard let manifest = reader.manifest else { return [] }
         do { try pinned.folder.checkIsUnmarked() } catch { found.append(error.message) }
