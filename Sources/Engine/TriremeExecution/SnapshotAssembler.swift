@@ -199,7 +199,7 @@ final class SnapshotAssembler {
             try call { [self] in try beginPartitions() }
         } else if manifest != nil {
             throw SnapshotError.malformed(
-                "it has files, and this state machine opens none: run the program that wrote it, which can also recover it with Replica.recover or trireme_recover"
+                "it has files, and this state machine opens none: run the program that wrote it, which can also recover it through the library"
             )
         }
         return rest
