@@ -80,7 +80,8 @@ import TriremeRuntime
         #expect([.unavailable, .stopped].contains(await mistyped.value))
         try await cluster.start(2)
         while try await !replica.isOkToStop(1) {}
-        #expect(cluster.replicas[1]!.failure == nil && replica.members[1].isVoting)
+        try await eventually { replica.members[1].isVoting }
+        #expect(cluster.replicas[1]!.failure == nil)
 
         cluster.stop(2)
         while try await !replica.isOkToStop(2) {}

@@ -66,14 +66,16 @@ import TriremeRuntime
         let replica = cluster.replicas[0]!
         var client = try replica.client(outstanding: 16, durability: .quorumPlus(1))
         cluster.stop(2)
-        for tag in 0..<3 as Range<UInt64> {
-            try add().withUnsafeBytes { try client.submitWaiting($0, tag: tag) { _, _ in } }
-        }
         let task = Task { () -> TriremeError.Code? in
             do throws(TriremeError) {
                 _ = try await replica.submit(add(), durability: .quorumPlus(1))
                 return nil
             } catch { return error.code }
+        }
+        // Otherwise the client's commands alone could make both waits.
+        #expect(try await soon { try waits(cluster, 0) >= 1 })
+        for tag in 0..<3 as Range<UInt64> {
+            try add().withUnsafeBytes { try client.submitWaiting($0, tag: tag) { _, _ in } }
         }
         #expect(try await soon { try waits(cluster, 0) >= 2 })
         cluster.stop(0)
