@@ -28,7 +28,7 @@ package final class ByzantineCore {
     private var decidedAt: UInt64 = 0
     /// The last time at which this member was not behind, or was cut off.
     private var excusedAt: UInt64 = 0
-    /// Of any lane for its decision, in this step.
+    /// The longest time for which a lane has waited for its decision, as of this step.
     private var longestWait: UInt64 = 0
     /// The last time at which the own awaited batches were still on their way to the others.
     private var sendingAt: UInt64 = 0

@@ -6,9 +6,9 @@ struct HistoryFetch {
         let donor: Int
         let first: UInt64
         let since: UInt64
-        /// Otherwise it is only for hashes, since the members that say they are far ahead may all lie.
+        /// A round asks for blocks only if an honest member is far ahead. Otherwise it asks for hashes alone.
         let withBlocks: Bool
-        /// As the donor tells it.
+        /// The run's last slot, once the donor has told it.
         var lastSlot: UInt64 = .max
         var decidedBytes: Int = 0
         /// When the donor's last part came.
@@ -17,9 +17,9 @@ struct HistoryFetch {
 
     private let terms: ClusterTerms
     private var round: Round?
-    /// When it first asked for its next slot, or last got a part of a run.
+    /// When this member first asked for its next slot, or last got a part of a run.
     private var hope: (first: UInt64, since: UInt64)?
-    /// It halves when a run is late, and doubles when one is quick. So a slow link is never asked for more than it carries.
+    /// The size of a request halves when a run is late, and doubles when one is quick. So a slow link is never asked for more than it carries.
     private var runBytes: Int
     private var donors: DonorRanking
     /// By member: how many more bytes it may send. What comes unasked is not even hashed.
