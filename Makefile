@@ -98,14 +98,18 @@ quick: setup
 # The suites under the thread sanitizer, as far as their code runs in several threads; and under the address sanitizer.
 # All at once, the slowed tests would run into their timeouts.
 FEW_AT_ONCE := SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH=6
+# All tests of a process share a few threads, and some block theirs for seconds. The tasks of these suites would wait until their timeouts.
+APART := ShardHostTests|ByzantineReplicaTests
+UNDER_THREAD = $(FEW_AT_ONCE) TSAN_OPTIONS="allocator_may_return_null=1 suppressions=$(CURDIR)/Tests/thread-sanitizer.txt" \
+  .build_thread/release/triremePackageTests.xctest --testing-library swift-testing --skip 'FaultTests|FirstCommandAtOnce|SwapsItsDictionary|everyAllocationIsCounted'
 # A digest is so slow here that replicas compare one only every few minutes, and SwapsItsDictionary waits for that.
 race-build: test-setup
 	TRIREME_RACES=1 TRIREME_TEST_TARGETS='$(if $(FILTER),,$(THREADED_TARGETS))' Tools/build "the suites" --product triremePackageTests --scratch-path .build_thread
 # A sanitizer has its own allocator, so it leaves out the test that counts allocations.
 race-test: race-build
 	@for module in .build_thread/release/Trireme*.build; do grep -qs __tsan_func_entry $$module/*.o || echo "not checked for races: $$(basename $$module .build)"; done
-	$(FEW_AT_ONCE) TSAN_OPTIONS="allocator_may_return_null=1 suppressions=$(CURDIR)/Tests/thread-sanitizer.txt" \
-	  .build_thread/release/triremePackageTests.xctest --testing-library swift-testing --filter '$(or $(FILTER),$(THREADED))' --skip 'FaultTests|FirstCommandAtOnce|SwapsItsDictionary|everyAllocationIsCounted'
+	$(UNDER_THREAD) --filter '$(or $(FILTER),$(THREADED))' $(if $(FILTER),,--skip '$(APART)')
+	$(if $(FILTER),,$(UNDER_THREAD) --filter '$(APART)')
 # In parts, since a test's time limit also runs while it waits for its turn. Behind tests that compute, it waits again at each await.
 MODELS := ^Trireme(Core|Explorer|Simulator)Tests\.
 UNDER_ADDRESS = $(FEW_AT_ONCE) ASAN_OPTIONS=allocator_may_return_null=1:detect_leaks=0:suppressions=Tests/address-sanitizer.txt TRIREME_CORE_SEEDS=50 \
@@ -113,9 +117,10 @@ UNDER_ADDRESS = $(FEW_AT_ONCE) ASAN_OPTIONS=allocator_may_return_null=1:detect_l
 memory-build: test-setup
 	Tools/build "the suites" --product triremePackageTests --sanitize address --scratch-path .build_address
 memory-test: memory-build
-	$(UNDER_ADDRESS) --filter '$(or $(FILTER),^TriremeTests\.)'
+	$(UNDER_ADDRESS) --filter '$(or $(FILTER),^TriremeTests\.)' $(if $(FILTER),,--skip '$(APART)')
+	$(if $(FILTER),,$(UNDER_ADDRESS) --filter '$(APART)')
 	$(if $(FILTER),,$(UNDER_ADDRESS) --filter '^TriremeAdminTests\.')
-	$(if $(FILTER),,$(UNDER_ADDRESS) --skip '^Trireme(Admin)?Tests\.|$(MODELS)')
+	$(if $(FILTER),,$(UNDER_ADDRESS) --skip '^Trireme(Admin)?Tests\.|$(APART)|$(MODELS)')
 	$(if $(FILTER),,$(UNDER_ADDRESS) --filter '$(MODELS)')
 
 # Inputs that libFuzzer makes up, for everything that takes bytes from outside: make fuzz SECONDS=600 [DECODER=resp].
