@@ -11,6 +11,8 @@ package final class Tables: PartitionedStateMachine, StateFiles, Sendable {
         /// It fixes the snapshot's moment only when it saves.
         case savesLate
         case savesFolder
+        /// It ends its replica where it cannot open, and does not call that damage.
+        case failsToOpen
     }
     private struct State {
         var work: String = ""
@@ -87,7 +89,10 @@ package final class Tables: PartitionedStateMachine, StateFiles, Sendable {
 
     package func open(work: String, saved: String?) throws {
         let tables = try saved.map { try read("\($0)/list", count: 4_096) } ?? []
-        for table in tables { try disk.link("\(saved ?? "")/\(table)", as: "\(work)/\(table)") }
+        do { for table in tables { try disk.link("\(saved ?? "")/\(table)", as: "\(work)/\(table)") } } catch {
+            if mistake == .failsToOpen { failReplica(because: "\(error)", isDamage: false) }
+            throw error
+        }
         state.withLock { $0 = State(work: work, tables: tables) }
     }
 

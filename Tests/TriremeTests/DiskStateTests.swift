@@ -103,6 +103,7 @@ struct DiskStateTests {
         #expect(try await nextValue(after: folder + "/whole") == 3)
         #expect(
             await refusal { _ = try await nextValue(after: folder + "/first") }.contains("keeps its files in a pool"))
+        #expect(await refusal { _ = try await nextValue(after: folder + "/first", pool: "") }.contains("path is empty"))
         #expect(
             await refusal { try await Replica.verifyBackup(at: folder + "/whole", stateMachine: Tables()) }.contains(
                 "spare host"))

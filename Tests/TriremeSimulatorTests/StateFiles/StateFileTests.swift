@@ -1,5 +1,7 @@
 // A state on disk: each crash point of a snapshot, a start, a transfer and a repair, with a kill, a power loss, a full disk and an I/O error.
+import Glibc
 import Testing
+import TriremeRuntime
 import TriremeStorage
 
 struct StateFileTests {
@@ -51,8 +53,9 @@ struct StateFileTests {
     @Test(arguments: Story.allCases) func someCrashPoints(of story: Story) throws {
         try story.tryPoints(seed: 1, every: 61)
     }
-    @Test(arguments: Story.allCases) func allCrashPointsAtFullSize(of story: Story) throws {
-        try story.tryPoints(seed: 2, every: 1)
+    /// `make soak` tries all of them.
+    @Test(arguments: Story.allCases) func crashPointsAtFullSize(of story: Story) throws {
+        try story.tryPoints(seed: 2, every: getenv("TRIREME_HUNT") == nil ? 11 : 1)
     }
 
     @Test func aStartWritesNothingOfTheState() throws {
@@ -108,6 +111,77 @@ struct StateFileTests {
         #expect(cluster.members[1]?.threads[0].awaitedJobs == before)
         cluster.slowJobs(of: 1, nanoseconds: 0)
         try cluster.check()
+    }
+
+    @Test func aNewVersionDoesNotWaitForTheRemovalOfFiles() throws {
+        let cluster = try FileCluster(seed: 1)
+        cluster.version = 2
+        for id in 1...2 { cluster.crash(id, isPowerLoss: false) }
+        try cluster.submit(4)
+        try cluster.settle()
+        let thread = try #require(cluster.members[1]?.threads[0])
+        let before = thread.awaitedJobs
+        cluster.slowJobs(of: 1, nanoseconds: 5_000_000_000)
+        thread.post {}
+        cluster.crash(0, isPowerLoss: false)
+        try cluster.wait(for: "version 2") { cluster.members[1]?.engine.core.executor.cut.versions.machine == 2 }
+        try cluster.submit(2)
+        #expect(thread.awaitedJobs == before && !thread.jobs.isEmpty)
+    }
+
+    @Test func aSaveThatHangsStopsSlowingTheOthers() throws {
+        let cluster = try FileCluster(seed: 1)
+        try cluster.submit(4)
+        cluster.slowJobs(of: 1, nanoseconds: 35_000_000_000)
+        cluster.members[1]?.askForSnapshot()
+        cluster.pass(nanoseconds: 29_000_000_000)
+        #expect(cluster.members[1]?.engine.core.reports.limitsRelease == true)
+        cluster.pass(nanoseconds: 2_000_000_000)
+        #expect(cluster.members[1]?.engine.core.reports.limitsRelease == false)
+        #expect(cluster.notices.count { $0.contains("has been saving its files for 30 s") } == 1)
+        cluster.slowJobs(of: 1, nanoseconds: 0)
+        try cluster.check()
+    }
+
+    @Test func aSaveThatOutlastsItsReplicaRemovesNothing() throws {
+        let disk = SimulatedStateDisk(seed: 1)
+        let store = FileStore(on: disk, blockBytes: 4_096)
+        _ = try store.start()
+        #expect(throws: StorageError.self) {
+            try store.save(partitions: 1) { _, _ in
+                store.interrupt()
+                try [UInt8]().withUnsafeBytes { try disk.write("files/of-a-successor", at: 0, $0) }
+            }
+        }
+        #expect(disk.list("files") == ["of-a-successor"])
+    }
+
+    @Test func damageIsHealedWhereTheStateMachineTakesItForAnotherError() throws {
+        let cluster = try FileCluster(seed: 1, mistake: .failsToOpen)
+        for _ in 0..<3 {
+            try cluster.submit(8)
+            try cluster.snapshot(0, 1, 2)
+        }
+        cluster.keepAway(1)
+        cluster.disks[1].rotLists(swaps: false)
+        cluster.bringBack(1)
+        try cluster.wait(for: "a repair") { cluster.members[1]?.engine.counters.snapshotsInstalled == 1 }
+        try cluster.check()
+        #expect(cluster.endings.count == 1)
+    }
+
+    @Test func membersThatAreAllDamagedDoNotBlameTheQuorum() throws {
+        let cluster = try FileCluster(seed: 1, scrubNanoseconds: 10_000_000)
+        try cluster.snapshot(0, 1, 2)
+        for disk in cluster.disks { disk.rot(at: 10_000) }
+        try cluster.wait(for: "the findings") {
+            cluster.members.allSatisfy { $0?.engine.counters.damagedSnapshots == 1 }
+        }
+        for id in 0...2 { cluster.crash(id, isPowerLoss: false) }
+        cluster.pass(nanoseconds: 2_000_000_000)
+        var report = ReplicaReport(members: 3)
+        cluster.members[0]?.engine.report(unicastMembers: 0, into: &report)
+        #expect(report.readiness == .needsSnapshot)
     }
 
     @Test func aMemberJoinsWhileItsDonorReplacesSnapshots() throws {

@@ -7,6 +7,13 @@ import TriremeStorage
 #endif
 
 extension BackupPlace {
+    package func pooled(in folder: String?) throws(TriremeError) -> BackupPlace {
+        guard folder != "" else {
+            throw TriremeError(.invalidArgument, "the pool's path is empty: name a folder, or leave the pool out")
+        }
+        return folder.map { .pooled(self, $0) } ?? self
+    }
+
     /// The same place for a backup that is encrypted with this key file; with `nil`, for a plain one.
     package func encrypted(withKeyFile path: String?) throws(TriremeError) -> BackupPlace {
         guard let path else { return self }

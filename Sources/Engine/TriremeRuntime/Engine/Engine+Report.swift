@@ -214,7 +214,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         // A replica that catches up sees no new slot decided, so it may suspect a sound sequencer.
         let followsStream = transfer.receiver.replacesRequests || transfer.receiver.inbox.stream != 0 && Lag.isFar(core)
         if let standstill { return standstill == .undecided && followsStream ? .behind : Readiness(standstill) }
-        if !hearsQuorum { return .noQuorum }
+        if !hearsQuorum { return snapshots.hasDamagedFiles ? .needsSnapshot : .noQuorum }
         if progress.diskIsFull { return .diskFull }
         if snapshots.failures.isFailing, log.device.isDurable, logRunsShort { return .snapshotFails }
         if core.isStranded || (transfer.fetcher.isActive && transfer.fetcher.copyAbove == nil) { return .needsSnapshot }

@@ -92,7 +92,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     var standstillReason: Standstill {
         if snapshots.isDiskFull { return .diskFull }
-        if !hearsQuorum { return .noQuorum }
+        if !hearsQuorum { return snapshots.hasDamagedFiles ? .catchingUp : .noQuorum }
         if core.isStranded { return .catchingUp }
         if execution.handed.firstSlot != .max, own.isDecided(core: core) { return .stuck }
         return snapshots.failures.isFailing && log.device.isDurable

@@ -11,6 +11,8 @@ package struct SnapshotTaker {
     private static var backlogBytesMaximum: Int { 64 << 20 }
     /// The indexes grow so much further for a member that catches up. They then hold about as many single commands as the default log.
     private static var catchUpGrowth: Int { 4 }
+    /// The others keep this replica's pace for so long while it saves its files. A save that hangs would slow them more and more.
+    private static var savingSeconds: UInt64 { 30 }
 
     private let settings: EngineSettings
     private let application: any Application
@@ -46,6 +48,8 @@ package struct SnapshotTaker {
     // What went wrong.
     private var space: SnapshotSpace
     package var isDiskFull: Bool { space.isDiskFull }
+    /// The replica then casts no vote, so a lack of a quorum may be its own doing.
+    var hasDamagedFiles: Bool { files?.isDamaged == true }
     private(set) var failures = SnapshotFailures()
 
     // In memory.
@@ -282,6 +286,7 @@ package struct SnapshotTaker {
         let mayGoOn = now >= resumeAt || isPressed || schedule.isHurried(left)
         var bytesLeft = mayGoOn ? Int(schedule.turnBytes(now: now, left, isUrgent: isPressed)) : 0
         pace.writes.noteSnapshot(isLate: bytesLeft >= SnapshotSchedule.turnBytes && !haste.isOn, now: now)
+        watchSave(now: now, core: &core, tally: &tally)
         while bytesLeft > 0, let room = log.snapshotRoom {
             let piece = UnsafeMutableRawBufferPointer(rebasing: room[..<min(bytesLeft, room.count)])
             let (bytes, isFinished): (Int, Bool)
@@ -316,6 +321,15 @@ package struct SnapshotTaker {
             noteBlocks(now, core, store, log)
             guard bytes > 0, now >= resumeAt else { return }
         }
+    }
+    private func watchSave(now: UInt64, core: inout ReplicaCore, tally: inout Tally) {
+        guard files != nil, schedule.takenBytes == 0, core.reports.limitsRelease,
+            now - schedule.begunAt > Self.savingSeconds * 1_000_000_000
+        else { return }
+        core.note(.limitsRelease(false))
+        tally.note(
+            "snapshot: the state machine has been saving its files for \(Self.savingSeconds) s, so the other members no longer wait for it, and this one falls behind once its log is full: check its database and its disk"
+        )
     }
     /// Each block makes a pause for the log: three times as long as the disk took for it; while the log is half full as long; none
     /// where it runs short, or has grown faster than the schedule reckoned with.

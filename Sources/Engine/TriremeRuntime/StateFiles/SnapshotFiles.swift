@@ -13,6 +13,8 @@ public final class SnapshotFiles {
     private final class Findings: Sendable {
         let first: Mutex<(id: UInt128?, error: StorageError)?> = Mutex(nil)
         let loss: Mutex<StorageError?> = Mutex(nil)
+        /// Whether the last opening has met damage.
+        let isOpeningDamaged: Atomic<Bool> = Atomic(false)
 
         func note(_ error: StorageError, in id: UInt128?) {
             if error.code == .damaged { first.withLock { $0 = $0 ?? (id, error) } }
@@ -22,8 +24,8 @@ public final class SnapshotFiles {
     private let store: FileStore
     private let threads: (changing: any FileThread, reading: any FileThread)
     private let findings: Findings = Findings()
-    /// Whether the state machine has said that its files are damaged. It is asked when the replica ends.
-    package var isReportedDamaged: () -> Bool = { false }
+    /// Whether the state machine has said that its files are damaged; `nil` unless it has failed. It is asked when the replica ends.
+    package var isReportedDamaged: () -> Bool? = { nil }
 
     /// Of the snapshot that the superblock names, and of the one before while a member fetches it.
     private var current: (name: SnapshotName, manifest: FileManifest)?
@@ -78,7 +80,14 @@ public final class SnapshotFiles {
                 "the state's files were found damaged, and only another member's snapshot or a backup can take their place; "
                     + "to go on with them all the same, delete \(disk.path(of: StateFolder.damagedName))")
         }
-        return run { try $0.open(manifest, partitions: partitions, body) }
+        return run { [findings] store in
+            var isDamaged: Bool = false
+            defer { findings.isOpeningDamaged.store(isDamaged, ordering: .relaxed) }
+            do { try store.open(manifest, partitions: partitions, body) } catch let error as StorageError {
+                isDamaged = error.code == .damaged
+                throw error
+            }
+        }
     }
 
     package func save(partitions: Int, _ body: @escaping FileStore.Save) -> FileJob<FileManifest?> {
@@ -164,7 +173,12 @@ public final class SnapshotFiles {
         threads.reading.finishJobs()
         threads.changing.finishJobs()
         _ = takeDamage()
-        if isReportedDamaged(), !isDamaged { mark(isDamaged: true) }
+        // A database may take a damaged file for another error, and each later start would then end in the same way.
+        if let isReported = isReportedDamaged(), !isDamaged,
+            isReported || findings.isOpeningDamaged.load(ordering: .relaxed)
+        {
+            mark(isDamaged: true)
+        }
         threads.changing.finishJobs()
     }
 }

@@ -226,8 +226,10 @@ public enum Backup {
                 path, from: reader, header, identity: identity, geometry: geometry, epoch: epoch, logDevice: logDevice,
                 progress: progress)
         } catch {
-            // The chunks before a damaged one are plaintext here, and nobody can use them.
-            if backup.keys != nil { try? DataDirectory.abandonRestoring(path, keepsDirectory: existed) }
+            // The chunks before a damaged one are plaintext here, and nobody can use them. A missing pool needs another command.
+            if backup.keys != nil || error.code == .settings {
+                try? DataDirectory.abandonRestoring(path, keepsDirectory: existed)
+            }
             throw error
         }
         try DataDirectory.finishRestoring(path)

@@ -137,7 +137,7 @@ struct BackupFiles {
                     guard error.code == .damaged else { throw error }
                     throw StorageError(
                         .io,
-                        "\(error), so the backup would be damaged: back up another replica. To repair this one, create the empty file \(disk.path(of: StateFolder.damagedName)), and restart it"
+                        "\(error), so the backup would be damaged: back up another replica. To repair this one, create the empty file \(disk.path(of: StateFolder.damagedName)), and restart it while a quorum of the others runs"
                     )
                 }
             case .backup(let backup):

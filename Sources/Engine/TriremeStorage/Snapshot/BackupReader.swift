@@ -42,7 +42,6 @@ public enum BackupPlace: Sendable, CustomStringConvertible {
         case .pooled(_, let folder): folder
         }
     }
-    package func pooled(in folder: String?) -> BackupPlace { folder.map { .pooled(self, $0) } ?? self }
 
     func damaged(_ what: String) -> StorageError {
         StorageError(.damaged, "\(self) is a damaged backup: \(what); take another copy of it, or another backup")

@@ -41,7 +41,7 @@ package final class FileStore: @unchecked Sendable {
 
     private var filesName: String { StateFolder.filesName }
 
-    /// Any thread. A long job gives up soon.
+    /// Any thread. A long job gives up soon, and nothing is removed any more: somebody may have put another directory at this path.
     package func interrupt() { isEnding.store(true, ordering: .relaxed) }
     private func checkGoesOn() throws(StorageError) {
         if isEnding.load(ordering: .relaxed) { throw StorageError(.interrupted, "the replica has ended") }
@@ -106,6 +106,7 @@ package final class FileStore: @unchecked Sendable {
         if let manifest { try checkCopied(manifest, statuses: found.mapValues(\.status), into: work, partitions) }
         try opening.get()
         whole = found
+        try checkGoesOn()
         for name in try disk.names(in: "") where name == "saved" || name.hasPrefix("work-") && name != work {
             try disk.remove(name)
         }
@@ -145,11 +146,12 @@ package final class FileStore: @unchecked Sendable {
     package func save(partitions: Int, _ body: Save) throws -> FileManifest? {
         coming = nil
         // A folder that stays is removed before the next snapshot.
-        defer { try? disk.remove("saving") }
+        defer { if !isEnding.load(ordering: .relaxed) { try? disk.remove("saving") } }
         do {
             try sweep()
             try makeFolders("saving", partitions)
             for partition in 0..<partitions { try body(partition, disk.path(of: "saving/\(partition)")) }
+            try checkGoesOn()
             let files = try takeSaved(partitions)
             do throws(StorageError) { try disk.sync(filesName) } catch { throw Loss(cause: error) }
             coming = files.isEmpty ? nil : FileManifest(blockBytes: blockBytes, files: files)
@@ -318,6 +320,7 @@ package final class FileStore: @unchecked Sendable {
 
     /// Removes all other files. Returns whether a backup still pins some.
     @discardableResult package func sweep() throws(StorageError) -> Bool {
+        try checkGoesOn()
         retired.removeAll { !disk.isPinned(slot: $0.slot) }
         let needed = ((kept + retired).map(\.manifest) + (coming.map { [$0] } ?? [])).flatMap(\.files)
         let names = fetched.union(needed.map(\.storedName))
