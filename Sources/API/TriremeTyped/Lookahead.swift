@@ -35,7 +35,9 @@ import TriremeWire
         var ahead = next
         for place in 0..<min(count, Self.commands) {
             guard let bytes = ahead.next() else { return }
-            if bytes.withUnsafeBytes({ grammar?.allows($0) != false && wire.initialize(room(place), from: $0) }) {
+            if bytes.withUnsafeBytes({
+                grammar?.allows($0) != false && !wire.isRefused(ordered: $0) && wire.initialize(room(place), from: $0)
+            }) {
                 held |= 1 &<< place
             }
         }

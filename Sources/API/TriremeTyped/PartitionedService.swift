@@ -84,7 +84,7 @@ extension PartitionedService {
         if ofQueries {
             let wire = try? Wire<Query>()
             return batch.route(among: partitions, into: routes) { bytes in
-                guard let query = bytes.withUnsafeBytes({ wire?.value(from: $0) }) else { return 0 }
+                guard let query = bytes.withUnsafeBytes({ wire?.valueWithoutSlowKey(from: $0) }) else { return 0 }
                 return partition(ofQuery: query)
             }
         }
@@ -92,7 +92,8 @@ extension PartitionedService {
         return batch.route(among: partitions, into: routes) { bytes in
             var number: Int? = 0
             bytes.withUnsafeBytes { bytes in
-                _ = wire?.withDecoded(bytes) { command in
+                guard let wire, !wire.isRefused(ordered: bytes) else { return }
+                _ = wire.withDecoded(bytes) { command in
                     if version(of: command.pointee) <= inForce { number = partition(of: command.pointee) }
                     command.deinitialize(count: 1)
                 }
@@ -110,7 +111,9 @@ extension PartitionedService where Query == Never {
 extension ServiceMachine: PartitionedStateMachine where Service: PartitionedService {
     /// The partition of a command's bytes.
     public static func partition(of command: borrowing RawSpan) -> Int? {
-        guard let command = command.withUnsafeBytes({ (try? Wire<Service.Command>())?.value(from: $0) }) else {
+        guard let wire = try? Wire<Service.Command>(),
+            let command = command.withUnsafeBytes({ wire.isRefused(ordered: $0) ? nil : wire.value(from: $0) })
+        else {
             return 0
         }
         return Service.partition(of: command)

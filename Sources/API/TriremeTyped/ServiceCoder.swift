@@ -69,6 +69,9 @@ import TriremeWire
     /// Says why the service has refused a command. Other errors stay as they are.
     @usableFromInline package func explain(_ error: TriremeError, of bytes: [UInt8]) -> TriremeError {
         guard error.refusal == .unfit else { return error }
+        if let limit = bytes.withUnsafeBytes(wires.command.brokenLimit) {
+            return TriremeError(.invalidArgument, "the command was refused, since \(limit.advice)")
+        }
         let command: Service.Command
         do { command = try wires.command.decode(bytes) } catch {
             return TriremeError(
@@ -116,6 +119,9 @@ import TriremeWire
 
     package func explain(_ error: TriremeError, ofQuery bytes: [UInt8]) -> TriremeError {
         guard error.refusal == .unfit else { return error }
+        if let limit = bytes.withUnsafeBytes(wires.query.brokenLimit) {
+            return TriremeError(.invalidArgument, "the query was refused, since \(limit.advice)")
+        }
         let query: Service.Query
         do { query = try wires.query.decode(bytes) } catch {
             return TriremeError(.invalidArgument, "the query does not decode: \(error)", cause: error)

@@ -113,7 +113,8 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
                 let command: Service.Command
                 if looksAhead, lookahead.release(place) {
                     command = lookahead.room(place).move()
-                } else if !looksAhead, bytes.withUnsafeBytes({ grammar?.allows($0) != false }),
+                } else if !looksAhead,
+                    bytes.withUnsafeBytes({ grammar?.allows($0) != false && !wires.command.isRefused(ordered: $0) }),
                     let decoded = bytes.withUnsafeBytes({ wires.command.value(from: $0) })
                 {
                     command = decoded
@@ -182,7 +183,9 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
         let wires = wires
         var all = queries.commands
         while let bytes = all.next() {
-            if let query = bytes.withUnsafeBytes({ wires.query.value(from: $0) }), let answer = body(query) {
+            if let query = bytes.withUnsafeBytes({ wires.query.valueWithoutSlowKey(from: $0) }),
+                let answer = body(query)
+            {
                 write(answer, by: wires.answer, to: &replies)
             } else {
                 replies.finish()

@@ -111,6 +111,8 @@ package struct ServiceTypes: Sendable {
     package let bytes: @Sendable (ShardNotice, _ isAnswer: Bool) -> [UInt8]
     /// The range of a command's key, or of a query's; `nil` for other bytes, and for a service without keys.
     package let range: @Sendable (UnsafeRawBufferPointer, _ isQuery: Bool) -> Int?
+    /// Why decoding a command or a query would take too long, if it would.
+    package let brokenLimit: @Sendable (UnsafeRawBufferPointer, _ isQuery: Bool) -> KeyLimit?
 
     /// Makes a partition that can only restore a snapshot and give its digest.
     package let blank: @Sendable () -> AnyStateMachine
@@ -119,9 +121,10 @@ package struct ServiceTypes: Sendable {
         schema: ServiceSchema, notice: @escaping @Sendable ([UInt8], Bool) -> ShardNotice?,
         bytes: @escaping @Sendable (ShardNotice, Bool) -> [UInt8],
         range: @escaping @Sendable (UnsafeRawBufferPointer, Bool) -> Int?,
+        brokenLimit: @escaping @Sendable (UnsafeRawBufferPointer, Bool) -> KeyLimit?,
         blank: @escaping @Sendable () -> AnyStateMachine
     ) {
-        self.blank = blank
+        (self.brokenLimit, self.blank) = (brokenLimit, blank)
         (self.schema, self.notice, self.bytes, self.range) = (schema, notice, bytes, range)
     }
 }

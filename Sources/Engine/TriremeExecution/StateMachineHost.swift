@@ -98,7 +98,7 @@ package final class StateMachineHost: Application {
         feeds = Feeds(settings.feeds)
         schemas = SchemaWarden(state, settings.schemas)
         (timerAt, latch) = (.max, settings.failure)
-        settings.files?.isReportedDamaged = { [latch = settings.failure] in latch.failure?.isDamage == true }
+        settings.files?.isReportedDamaged = { [latch = settings.failure] in latch.failure?.isDamage }
         replies = ReplyWriter(maximumBytes: rules.maximumBytes, budget: rules.budget)
         record = settings.calls.record(ofThread: 0)
         digests = StateDigests(state, usesThreads: settings.worksBeside)
@@ -109,7 +109,7 @@ package final class StateMachineHost: Application {
         schemas.migrating = { [unowned self] calls in
             drain()
             // No backlog can keep a migration out of the files that are being saved ◆.
-            snapshot.files?.snapshots.finishJobs()
+            if let files = snapshot.files, files.isSaving { files.snapshots.finishJobs() }
             record.during(.migration) { textKeys.during(calls) }
             timerAt = state.nextTimer
         }
@@ -377,6 +377,7 @@ package final class StateMachineHost: Application {
         if (level >= Versions.streamLevel) != (envelopes.level >= Versions.streamLevel) {
             drain()
             for follower in state.followers { follower.terms.ordersTables = level < Versions.streamLevel }
+            textKeys.limitsKeys = level >= Versions.streamLevel
         }
         envelopes.level = level
         if level >= Versions.feedFileLevel { feeds.useFiles() }

@@ -121,6 +121,11 @@ final class Requests {
         -> UnsafeRawBufferPointer
     {
         guard connection.claimsRanges else { return items.first }
+        if let limit = replica.host.schemas?.types.brokenLimit(
+            UnsafeRawBufferPointer(rebasing: items.first.dropLast(2)), isQuery)
+        {
+            throw TriremeError(.invalidArgument, "the request was refused, since \(limit.advice)")
+        }
         return try ClaimedRange.check(items.first) { request in
             // The service's `key(ofQuery:)` may trap, too.
             let note = isQuery ? trm_reads_note() : nil

@@ -99,7 +99,7 @@ extension TransactionalService {
         participant.noteRequests(queries.count)
         var all = queries.commands
         while let bytes = all.next() {
-            guard let query = bytes.withUnsafeBytes({ wires.query.value(from: $0) }) else {
+            guard let query = bytes.withUnsafeBytes({ wires.query.valueWithoutSlowKey(from: $0) }) else {
                 replies.write(
                     bytes.withUnsafeBytes { participant.answer(inquiry: $0, of: self, with: runtime, version: version) }
                 )

@@ -29,7 +29,10 @@ struct TypedContents<Service: TransactionalService>: ShardContents {
     // MARK: Transactions
 
     private func decode(_ part: TransactionPart) throws(TransactionRefusal) -> Service.Command {
-        guard part.bytes.withUnsafeBytes({ runtime.rules?.commands?.allows($0) != false }),
+        guard
+            part.bytes.withUnsafeBytes({
+                runtime.rules?.commands?.allows($0) != false && !runtime.wires.command.isRefused(ordered: $0)
+            }),
             let command = try? runtime.wires.command.decode(part.bytes), Service.version(of: command) <= version
         else {
             throw .unknownCommand(index: part.index)

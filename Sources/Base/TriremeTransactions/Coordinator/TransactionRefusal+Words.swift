@@ -33,7 +33,7 @@ extension TransactionRefusal {
             case .unknownCommand(let index):
                 (
                     .unsupportedVersion,
-                    "shard \(shard) does not know its command \(index): give every member a program that has it and its version, unless the service has retired it",
+                    "shard \(shard) does not know its command \(index): give every member a program that has it and its version, unless the service has retired it, or its keys break a limit",
                     false
                 )
             case .unfitReply(let index):

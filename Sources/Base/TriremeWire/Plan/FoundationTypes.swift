@@ -12,7 +12,7 @@ extension Shape {
     }
 
     private static func bytes<Value: RangeReplaceableCollection<UInt8>>(_: Value.Type) -> Shape {
-        .represented({ (value: Value) in [UInt8](value) }, { Value($0) })
+        .represented({ (value: Value) in [UInt8](value) }, { Value($0) }, keyTrait: .hashesStart)
     }
 
     /// Returns `nil` if this Foundation stores a decimal in another way.
@@ -24,7 +24,7 @@ extension Shape {
         guard let value = Value(exactly: -123_456_700), represent(value) == sample, restore(sample) == value else {
             return nil
         }
-        return .represented(represent, restore)
+        return .represented(represent, restore, keyTrait: .hashesAsDouble)
     }
 }
 

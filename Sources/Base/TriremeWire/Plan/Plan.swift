@@ -65,6 +65,9 @@ struct Plan {
     var additions: Grammar?
     /// Set in the plan that a `Wire` points to, where a value can have a string or a character.
     var hasText: Bool = false
+    /// Set in the plan that a `Wire` points to.
+    var keyRisks: KeyRisks = KeyRisks()
+    var keyTrait: Shape.KeyTrait?
     /// Whether it is a dictionary whose entries can change only through it. The rows of a large table may then cache their digests.
     var cachesDigests: Bool = false
     /// As they are stored, which a rename does not change.

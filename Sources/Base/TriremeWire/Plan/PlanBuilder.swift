@@ -34,6 +34,7 @@ struct PlanBuilder {
         }
         FlatLayout.add(to: plan)
         plan.pointee.hasText = described.contains { [.string, .character].contains($0.pointee.kind) }
+        plan.pointee.keyRisks = KeyRisks(described)
         if described.contains(where: { $0.pointee.members.contains(where: \.isAdded) }) {
             plan.pointee.additions = Grammar(TypeLayout(of: plan), keepsRetired: true)
         }
@@ -76,6 +77,7 @@ struct PlanBuilder {
             plan.pointee.kind = shape.kind
             plan.pointee.adapter = shape.adapter
             plan.pointee.count = shape.count
+            plan.pointee.keyTrait = shape.keyTrait
             plan.pointee.cachesDigests = shape.kind == .dictionary && PureValues.contains(task.type)
             for part in shape.parts {
                 let inner = self.plan(of: part.type, path: task.path + part.path, depth: task.depth + 1)

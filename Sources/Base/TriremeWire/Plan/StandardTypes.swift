@@ -2,11 +2,15 @@
 
 /// What a plan needs to know about a type that is not read through its fields.
 struct Shape {
+    /// Why a standard type with a representation has to keep a ``KeyLimit``.
+    enum KeyTrait { case comparesBounds, hashesStart, hashesAsDouble }
+
     var kind: Plan.Kind
     /// The types inside it, and what each adds to a path in an error.
     var parts: [(path: String, type: Any.Type)] = []
     var adapter: Adapter?
     var count = 0
+    var keyTrait: KeyTrait?
 
     static func of(_ type: Any.Type) -> Shape? {
         // The standard types come first, so that a conformance in some module cannot change their encoding.
@@ -15,10 +19,12 @@ struct Shape {
     }
 
     static func represented<Value, Representation>(
-        _ represent: @escaping (Value) -> Representation, _ restore: @escaping (Representation) -> Value?
+        _ represent: @escaping (Value) -> Representation, _ restore: @escaping (Representation) -> Value?,
+        keyTrait: KeyTrait? = nil
     ) -> Shape {
         Shape(
-            kind: .represented, parts: [("", Representation.self)], adapter: RepresentationAdapter(represent, restore))
+            kind: .represented, parts: [("", Representation.self)], adapter: RepresentationAdapter(represent, restore),
+            keyTrait: keyTrait)
     }
 }
 
@@ -87,7 +93,7 @@ extension Range: StandardType {
     static var shape: Shape {
         .represented(
             { (range: Self) in (lowerBound: range.lowerBound, upperBound: range.upperBound) },
-            { $0.lowerBound <= $0.upperBound ? $0.lowerBound..<$0.upperBound : nil })
+            { $0.lowerBound <= $0.upperBound ? $0.lowerBound..<$0.upperBound : nil }, keyTrait: .comparesBounds)
     }
 }
 
@@ -95,7 +101,7 @@ extension ClosedRange: StandardType {
     static var shape: Shape {
         .represented(
             { (range: Self) in (lowerBound: range.lowerBound, upperBound: range.upperBound) },
-            { $0.lowerBound <= $0.upperBound ? $0.lowerBound...$0.upperBound : nil })
+            { $0.lowerBound <= $0.upperBound ? $0.lowerBound...$0.upperBound : nil }, keyTrait: .comparesBounds)
     }
 }
 

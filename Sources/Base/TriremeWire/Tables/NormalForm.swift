@@ -9,6 +9,9 @@ struct NormalForm: Sendable {
         static let tails: Range<UInt32> = 0x11A8..<0x11C3
     }
 
+    /// These are no marks themselves, and decompose into nothing else.
+    private static let hiddenMarks: [UInt32] = [0xF73, 0xF75, 0xF81]
+
     static let frozen: NormalForm = NormalForm()
 
     /// By scalar: its combining class, and whether normalizing may replace it or join it to one before it.
@@ -62,6 +65,15 @@ struct NormalForm: Sendable {
         return normal.utf8.elementsEqual(text.utf8) ? nil : normal
     }
 
+    func longestRunOfMarks(in text: String) -> Int {
+        var (run, longest) = (0, 0)
+        for scalar in text.unicodeScalars {
+            run = self[scalar.value].rank > 0 || Self.hiddenMarks.contains(scalar.value) ? run + 1 : 0
+            longest = max(longest, run)
+        }
+        return longest
+    }
+
     /// Hangul syllables stay whole, since they would compose again.
     private func decompose(_ text: String, asSwift63: Bool) -> [Mark] {
         var (all, marksFrom) = ([Mark](), 0)
@@ -82,7 +94,7 @@ struct NormalForm: Sendable {
             if rank == 0 { marksFrom = all.count }
         }
         for scalar in text.unicodeScalars {
-            if asSwift63, [0xF73, 0xF75, 0xF81].contains(scalar.value) { sortMarks() }
+            if asSwift63, Self.hiddenMarks.contains(scalar.value) { sortMarks() }
             add(scalar.value)
         }
         sortMarks()

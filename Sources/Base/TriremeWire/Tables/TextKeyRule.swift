@@ -1,4 +1,4 @@
-// Tells the sorted tables inside a state machine which rule its replica's cluster version has for text keys.
+// Tells a state machine's sorted tables, and the decoder of its commands, which rules its replica's cluster version has for text keys.
 import Glibc
 import Synchronization
 
@@ -21,6 +21,12 @@ package final class TextKeyRule: @unchecked Sendable {
         get { former.load(ordering: .relaxed) }
         set { former.store(newValue, ordering: .relaxed) }
     }
+    /// Whether commands have to keep each ``KeyLimit``, as from cluster version 20 on. Set it while nothing executes.
+    package var limitsKeys: Bool {
+        get { limits.load(ordering: .relaxed) }
+        set { limits.store(newValue, ordering: .relaxed) }
+    }
+    private let limits: Atomic<Bool> = Atomic(false)
     private let former: Atomic<Bool> = Atomic(true)
     private let warn: (String) -> Void
     private let told: Mutex<Set<String>> = Mutex([])

@@ -10,6 +10,12 @@ struct Execution {
     }
     /// A timer that stays due would never let a wait end.
     private static let firingsInOneWait = 100_000
+    /// That of the newest cluster version.
+    private static let textKeys: TextKeyRule = {
+        let rule = TextKeyRule { _ in }
+        (rule.isFormer, rule.limitsKeys) = (false, true)
+        return rule
+    }()
 
     /// Its partitions.
     var state: [AnyStateMachine]
@@ -77,8 +83,10 @@ struct Execution {
 
     private mutating func apply(_ commands: [(bytes: [UInt8], session: UInt64)], _ delivery: Delivery) -> [StepResult] {
         var mistake: String?
-        for share in shares(of: commands.map(\.bytes)) {
-            mistake = apply(share.numbers, of: commands, to: share.partition, delivery) ?? mistake
+        Self.textKeys.during {
+            for share in shares(of: commands.map(\.bytes)) {
+                mistake = apply(share.numbers, of: commands, to: share.partition, delivery) ?? mistake
+            }
         }
         position.index += UInt32(commands.count)
         let effects = recorder.take()
