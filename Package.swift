@@ -126,7 +126,7 @@ let byzantine = layer(
     module("TriremeByzantineCore"),
     module(
         "TriremeByzantine", "CTrireme", "Trireme", "TriremeByzantineCore", "TriremeByzantineTraitCheck", "TriremeCore",
-        "TriremeRuntime", "TriremeStorage", "TriremeTransport", encryption, logging),
+        "TriremePlacement", "TriremeRuntime", "TriremeStorage", "TriremeTransport", encryption, logging),
     .target(name: "TriremeByzantineTraitCheck", path: "TraitCheck"))
 
 /// Keys, TLS and users. Only the trait Encryption builds them.

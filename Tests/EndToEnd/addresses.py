@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import sys
 
+import demo
 from switched import TRIREME, wait_for
 from topology import Namespace
 
@@ -223,15 +224,20 @@ def router():
     return "the status names a router that multicast does not cross, and with group.ttl it crosses, with its DSCP"
 
 
+def outer(host):
+    return f"10.99.0.{host + 1}"
+
+
+def translate(site):
+    inward = "".join(f"ip daddr {outer(host)} dnat to {site.v4(host)}\n" for host in range(4))
+    outward = "".join(f"ip saddr {site.v4(host)} snat to {outer(host)}\n" for host in range(4))
+    site.hub.run("nft -f -", text="table ip n {\nchain a { type nat hook prerouting priority -100;\n" + inward
+                 + "}\nchain b { type nat hook postrouting priority 100;\n" + outward + "}\n}\n")
+
+
 def nat():
     with Site(is_routed=True) as site:
-        def outer(host):
-            return f"10.99.0.{host + 1}"
-
-        inward = "".join(f"ip daddr {outer(host)} dnat to {site.v4(host)}\n" for host in range(4))
-        outward = "".join(f"ip saddr {site.v4(host)} snat to {outer(host)}\n" for host in range(4))
-        site.hub.run("nft -f -", text="table ip n {\nchain a { type nat hook prerouting priority -100;\n" + inward
-                     + "}\nchain b { type nat hook postrouting priority 100;\n" + outward + "}\n}\n")
+        translate(site)
         for host in range(3):
             site.configure([site.v4(other) if other == host else outer(other) for other in range(3)], name=f"{host}.json", keyFile="key", clusterID="1" * 32)
             site.serve(host, f"--config {host}.json --format")
@@ -263,7 +269,55 @@ def nat():
     return "behind NAT the log asks for bindAddress, and with it members and shards work with a key"
 
 
-CASES = {case.__name__: case for case in (members, names, shards, daemons, router, nat)}
+class Firms:
+    """Four members of Examples/Consortium. `each` has a member's entry in the cluster file."""
+
+    def __init__(self, site, each):
+        self.site, self.members = site, {}
+        keys = [subprocess.check_output([TRIREME, "keygen", "--member", site.folder / f"{host}.key"], text=True).strip() for host in range(4)]
+        self.settings = {"clusterID": secrets.token_hex(16), "batchBytes": 8192, "log": {"segments": 8, "segmentMebibytes": 2}, "refuseAfterMilliseconds": 60_000,
+                         "members": [{"id": host, "publicKey": keys[host]} | each(host) for host in range(4)]}
+
+    def start(self, host, *options, **settings):
+        file = self.site.folder / f"{host}.json"
+        file.write_text(json.dumps(self.settings | {"keyFile": f"{host}.key"} | settings))
+        command = [*self.site.hosts[host].prefix, pathlib.Path(TRIREME).with_name("consortium"), file, str(host), self.site.folder / str(host), *options]
+        self.members[host] = demo.Member(command, self.site.folder / f"{host}.log")
+        self.site.processes[host] = self.members[host].process
+
+    def serve(self):
+        for member in self.members.values():
+            assert member.ask("fill 1000") == "done"
+            wait_for("all votes", lambda: member.ask("status").count(" votes,") == 3, 60)
+
+
+def firms():
+    with Site(is_routed=True) as site:
+        def write(moved):
+            NAMES.write_text("".join(f"{site.v6(host)}{'0' * (host in moved)} firm{host}\n" for host in range(4)))
+
+        write([])
+        cluster = Firms(site, lambda host: {"address": f"firm{host}" if host else site.v6(0)})
+        for host in range(4):
+            cluster.start(host, "--format")
+        cluster.serve()
+        for host in 3, 2:
+            cluster.members[host].kill()
+            site.hosts[host].run(f"ip addr add {site.v6(host)}0/64 dev eth0", f"ip addr del {site.v6(host)}/64 dev eth0")
+            write(range(host, 4))
+            cluster.start(host)
+            cluster.serve()
+    with Site(is_routed=True) as site:
+        translate(site)
+        cluster = Firms(site, lambda host: {"address": outer(host)} | ({"bindAddress": site.v4(host)} if host else {}))
+        cluster.start(0, "--format", interface="eth0")
+        for host in range(1, 4):
+            cluster.start(host, "--format")
+        cluster.serve()
+    return "Byzantine members use IPv6, follow names to other addresses, and work behind NAT"
+
+
+CASES = {case.__name__: case for case in (members, names, shards, daemons, router, nat, firms)}
 NAMES.write_text("")
 subprocess.run(["mount", "--bind", NAMES, "/etc/hosts"], check=True)
 for name in sys.argv[2:] or CASES:

@@ -61,6 +61,28 @@ import TriremeByzantineSimulator
         #expect(scene.status.held[1] == next.position.mark)
     }
 
+    @Test func aBatchWithASlowKeyGetsNoVoteAndCausesNoComplaint() {
+        let slow = scene.batch(of: 1, Scene.slowPayload)
+        let block = scene.block(after: scene.root, slow)
+        scene.tell(from: [0, 1, 2]) { status, member in status.hasVersion2 = member > 0 }
+        scene.receive(.batch(slow.signed), from: 1)
+        scene.propose(block, slow)
+        scene.step(milliseconds: 500)
+        #expect(scene.preparedSlot == 0 && scene.status.held[1].sequence == 0 && scene.status.wish == 0)
+        // Members of an earlier release have decided it.
+        scene.report(block, slow, by: [0, 2])
+        #expect(scene.executed == [1])
+    }
+
+    @Test func slowKeysGetVotesWhileAnHonestMemberHasAnEarlierRelease() {
+        let slow = scene.batch(of: 1, Scene.slowPayload)
+        let block = scene.block(after: scene.root, slow)
+        scene.tell(from: [0, 1])
+        scene.propose(block, slow)
+        scene.step(milliseconds: 500)
+        #expect(scene.preparedSlot == 1 && scene.status.held[1].sequence == 0 && scene.status.wish == 0)
+    }
+
     @Test func aFetchedForkMayComeInAnyOrder() {
         func fork(_ payload: UInt8) -> [Batch] {
             Array(sequence(first: scene.batch(of: 1, [payload])) { scene.batch(of: 1, after: $0.position) }.prefix(16))

@@ -353,6 +353,44 @@ import TriremeByzantineSimulator
         }
     }
 
+    @Test func aMemberWithAnotherQueryJoinsWithAToken() async throws {
+        let firms = try Firms()
+        var members: [ByzantineReplica<First>] = []
+        for id in 0...2 { members.append(try await firms.start(id, First(total: 3), format: true)) }
+        defer { for member in members { member.stop() } }
+        try await members[2].submit(0)
+        let token = members[0].status.joinToken
+        #expect(
+            await refusal { try await firms.start(3, Reporting(), joins: true, joinToken: "\(token.dropLast())") }
+                .contains("64 hexadecimal digits"))
+        for joins in [true, false] {
+            let new = try await firms.start(
+                3, Reporting(), joins: joins, joinToken: joins ? token.uppercased() + "\r\n" : nil)
+            defer { new.stop() }
+            try await eventually { new.status.isReady && !new.status.isRecovering }
+            #expect(try await new.query(2) == 6 && new.status.joinToken == token)
+        }
+    }
+
+    private struct Labels: ReplicatedService {
+        var count = 0
+        mutating func execute(_ labels: [String: String], in context: inout Context) { count += 1 }
+        func answer(_: Int) -> Int { count }
+    }
+
+    @Test func aCommandWithASlowKeyIsRefusedWithItsGroup() async throws {
+        let firms = try Firms()
+        var members: [ByzantineReplica<Labels>] = []
+        for id in 0...2 { members.append(try await firms.start(id, Labels(), format: true)) }
+        defer { for member in members { member.stop() } }
+        let slow = "a" + repeatElement("\u{301}", count: 65)
+        #expect(
+            await refusal { try await members[0].submit(contentsOf: [["a": ""], [slow: ""]]) }.contains(
+                "64 combining marks"))
+        try await members[0].submit([String(slow.unicodeScalars.dropLast()): slow])
+        #expect(try await members[1].query(0) == 1)
+    }
+
     @Test func membersThatWereFoundedWithOtherStatesSaySo() async throws {
         let firms = try Firms()
         let members = try await [firms.start(0, First(), format: true), firms.start(1, First(total: 1), format: true)]

@@ -24,6 +24,22 @@ import TriremeByzantineCore
         #expect(scene.core.report.decidedSlot == 100 && scene.askedForBlocks.isEmpty)
     }
 
+    @Test func aRunFitsIntoItsLink() {
+        var terms = Scene.terms
+        (terms.batchBytes, terms.snapshotIntervalBytes) = (31_000, 1 << 24)
+        let scene = Scene(terms: terms)
+        var (block, last) = (scene.root, Batch?.none)
+        for _ in 0..<50 {
+            let batch = scene.batch(of: 1, after: last?.position, Array(repeating: 0, count: 31_000))
+            (block, last) = (scene.block(after: block, batch), batch)
+            scene.report(block, batch, by: [0, 1])
+        }
+        scene.step(milliseconds: 200)
+        scene.receive(.fetchHistory(from: 1, bytes: 2_000_000, withBlocks: true), from: 2)
+        #expect(scene.core.report.decidedSlot == 50)
+        #expect(scene.sent.count { if case .history = $0 { true } else { false } } == 31)
+    }
+
     @Test func aRunWithAFalseSignatureIsInvalid() {
         let (scene, blocks, batches) = behind()
         var forged = batches
@@ -69,6 +85,24 @@ import TriremeByzantineCore
         scene.pause(milliseconds: 10)
         scene.step()
         #expect(scene.core.report.timeout == timeout)
+    }
+
+    @Test(arguments: [([0, 0, 0], 8), ([3, 0, 0], 6), ([20, 0, 0], 4), ([9, 9, 0], 8), ([40, 0, 0], 8)])
+    func theWindowShrinksWhileOneLinkLags(queues: [Int], batches: Int) {
+        let scene = Scene()
+        scene.step(milliseconds: 200)
+        scene.tell(from: [0, 1, 2]) { status, _ in status.hasVersion2 = true }
+        scene.step(milliseconds: 10)
+        var status = Status()
+        (status.held, status.hasVersion2) = (Array(repeating: LaneMark(), count: 4), true)
+        for member in 0...2 {
+            scene.core.receive(.pong(scene.core.report.now - 100_000), from: member)
+            scene.core.receive(.status(status), from: member, queued: queues[member])
+        }
+        scene.pause(milliseconds: 10)
+        scene.step()
+        while scene.core.maySeal { scene.core.seal([]) }
+        #expect(scene.core.undecidedOwnBatches == batches)
     }
 
     @Test func theBlocksOfAStaleBackupNeedAQuorumAndTheirSnapshot() throws {

@@ -77,7 +77,7 @@ final class Firms: Sendable {
 
     func start<Service: ReplicatedService>(
         _ id: Int, _ service: sending Service = Accounts(), format: Bool = false, joins: Bool = false,
-        backup: ByzantineBackup? = nil,
+        joinToken: String? = nil, backup: ByzantineBackup? = nil,
         filter: (@Sendable (Signer) -> any MessageFilter)? = nil, _ edit: (inout Configuration) -> Void = { _ in }
     ) async throws(TriremeError) -> ByzantineReplica<Service> {
         var own = configuration
@@ -86,7 +86,8 @@ final class Firms: Sendable {
         let logger = Logger(label: "test") { _ in Lines { [weak self] line in self?.lines.withLock { $0.append(line) } }
         }
         return try await ByzantineReplica(
-            own, id: id, dataDirectory: "\(folder)/\(id)", format: format, joins: joins, backup: backup,
+            own, id: id, dataDirectory: "\(folder)/\(id)", format: format, joins: joins, joinToken: joinToken,
+            backup: backup,
             service: service, logger: logger,
             onFailure: nil, filter: filter)
     }

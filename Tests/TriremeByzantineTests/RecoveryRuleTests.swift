@@ -100,6 +100,19 @@ import TriremeByzantineCore
         )
     }
 
+    @Test func runsThatNoHonestMemberVouchesForDoNotDelayASnapshot() {
+        let scene = Scene()
+        let wanted = Snapshot([1], after: scene.block(after: scene.root), scene.signers[0])
+        for round in 0..<15 {
+            scene.tell(from: [0, 1]) { status, _ in (status.decidedSlot, status.hasVersion2) = (100, true) }
+            if round == 0 { scene.receive(stable(wanted, by: [0, 1, 2], in: scene), from: 1) }
+            for member in 0...1 { scene.receive(.pong(scene.core.report.now), from: member) }
+            scene.receive(.history([], []), from: 0)
+            scene.step(milliseconds: 1)
+        }
+        #expect(scene.sent.contains { if case .fetchFewPieces = $0 { true } else { false } })
+    }
+
     @Test func aLiarThatDripsAnObsoleteSnapshotDoesNotHoldAMemberToIt() throws {
         let (scene, wanted, newer) = try fetching()
         scene.receive(newer, from: 1)

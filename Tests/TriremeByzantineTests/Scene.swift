@@ -5,6 +5,7 @@ import TriremeByzantineSimulator
 final class Scene {
     static let terms = ClusterTerms(
         members: 4, identity: .zero, types: .zero, batchBytes: 8, snapshotIntervalBytes: 1 << 20)
+    static let slowPayload: [UInt8] = [0xCC, 0x81]
     static let wallClock: UInt64 = 1_800_000_000_000_000
 
     let me: Int
@@ -31,9 +32,15 @@ final class Scene {
         let signers = (0..<4).map { Signer(SimulatedKeys(of: $0), terms) }
         (self.me, self.signers, founding) = (me, signers, Snapshot(founding: [0], signers[0]))
         core = ByzantineCore(
-            MemberSettings(me: me), signers[me], snapshot: founding, log: LogContents(signers[me].keys),
+            Self.settings(me), signers[me], snapshot: founding, log: LogContents(signers[me].keys),
             hasLostVotes: hasLostVotes, wallClock: Self.wallClock)
         step()
+    }
+
+    private static func settings(_ me: Int) -> MemberSettings {
+        var settings = MemberSettings(me: me)
+        settings.admits = { $0 != slowPayload }
+        return settings
     }
 
     var root: Block { founding.checkpoint.block }
@@ -80,7 +87,7 @@ final class Scene {
 
     /// - Parameter copy: the member starts on these older records instead.
     func restart(on copy: [Record]? = nil) {
-        var settings = MemberSettings(me: me)
+        var settings = Self.settings(me)
         (settings.salt, records) = (UInt64(records.count), copy ?? records)
         var contents = LogContents(signers[me].keys)
         for record in records { contents.add(record) }

@@ -32,17 +32,21 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
     ///   - configuration: with a `publicKey` for each member, and this member's own `keyFile`.
     ///   - format: makes the directory of a member of a new cluster. Pass it once, and never after a loss.
     ///   - joins: makes the directory of a member that has lost its own. The member fetches a snapshot, and then votes again.
+    ///   - joinToken: another member's ``ByzantineStatus/joinToken``. A first start needs it once this program has other queries, replies or
+    ///     names of types than the founders had.
     ///   - backup: with `format`, the state with which the new cluster begins.
     ///   - service: in its initial state, the same at every member.
     ///   - onFailure: called if the member ends by itself, as when its disk fails.
     /// - Throws: also `invalidConfiguration` or `invalidArgument` for a setting or a kind of service that is not offered, by its name.
     public init(
         _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool = false, joins: Bool = false,
-        backup: ByzantineBackup? = nil, service: consuming sending Service, logger: Logger = Logger(label: "trireme"),
+        joinToken: String? = nil, backup: ByzantineBackup? = nil, service: consuming sending Service,
+        logger: Logger = Logger(label: "trireme"),
         onFailure: (@Sendable (TriremeError) async -> Void)? = nil
     ) async throws(TriremeError) {
         try await self.init(
-            configuration, id: id, dataDirectory: dataDirectory, format: format, joins: joins, backup: backup,
+            configuration, id: id, dataDirectory: dataDirectory, format: format, joins: joins, joinToken: joinToken,
+            backup: backup,
             service: service,
             logger: logger, onFailure: onFailure, filter: nil)
     }
@@ -50,18 +54,20 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
     /// - Parameter filter: makes a liar of the member.
     package init(
         _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool, joins: Bool,
-        backup: ByzantineBackup?,
+        joinToken: String? = nil, backup: ByzantineBackup?,
         service: consuming sending Service, logger: Logger, onFailure: (@Sendable (TriremeError) async -> Void)?,
         filter: (@Sendable (Signer) -> any MessageFilter)?
     ) async throws(TriremeError) {
         let (coder, sent) = (try ServiceCoder<Service>(), Sent(service: service))
         let (dataDirectory, versions) = (absolute(dataDirectory), try Self.versions(of: sent.service))
         try Self.check(format: format, joins: joins, backup, for: configuration.clusterID)
-        let types = EncodedTypes(all: AllTypes.self, shared: SharedTypes.self)
+        let types = EncodedTypes(all: AllTypes.self, shared: SharedTypes.self) { [wire = coder.wires.command] in
+            TypedRunner<Service>.brokenLimit(in: $0, wire) == nil
+        }
         let setup = try await awayFromTasks {
             configuration.awaitOwnName(of: id) { logger.warning("\($0)") }
             return Result { () throws(TriremeError) in
-                try MemberSetup(configuration, id: id, types: types, versions: versions)
+                try MemberSetup(configuration, id: id, types: types, versions: versions, joinToken: joinToken)
             }
         }.get()
         try ReplicaHost.checkFileSystem(
@@ -177,6 +183,12 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
                 .commandTooLarge,
                 "\(commands.count == 1 ? "the command takes" : "the \(commands.count) commands take") more than the \(limit) bytes that a batch holds, "
                     + "with 4 for each command: submit less at once")
+        }
+        if let broken = TypedRunner<Service>.brokenLimit(in: payload, coder.wires.command) {
+            throw TriremeError(
+                .invalidArgument,
+                (commands.count == 1 ? "the command was refused" : "nothing was submitted: one command was refused")
+                    + ", since \(broken.advice)")
         }
         return .commands(payload, count: commands.count)
     }

@@ -59,6 +59,8 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
     public private(set) var fetchedSnapshots: UInt64 = 0
     /// How often its state has differed from the one that a quorum has signed, since its start.
     public private(set) var divergences: UInt64 = 0
+    /// What a member that starts without its directory passes as `joinToken`. It is the same at all members, and no secret.
+    public internal(set) var joinToken: String = ""
     /// All members, this one too.
     public internal(set) var members: [Member] = []
 

@@ -22,16 +22,11 @@ package final class ByzantineCore {
     @exclusivity(unchecked) private var window: SendWindow
     @exclusivity(unchecked) private var reports: Reports
     @exclusivity(unchecked) private var historyFetch: HistoryFetch
+    @exclusivity(unchecked) private var laneWatch: LaneWatch
+    @exclusivity(unchecked) private var catchUpWatch: CatchUpWatch
     /// This member's newest batch, or the start of its generation.
     private var sealed: LanePosition = LanePosition()
     private var timedView: UInt64
-    private var decidedAt: UInt64 = 0
-    /// The last time at which this member was not behind, or was cut off.
-    private var excusedAt: UInt64 = 0
-    /// The longest time for which a lane has waited for its decision, as of this step.
-    private var longestWait: UInt64 = 0
-    /// The last time at which the own awaited batches were still on their way to the others.
-    private var sendingAt: UInt64 = 0
 
     /// - Parameters:
     ///   - snapshot: the stored one, or else the founding state.
@@ -53,6 +48,7 @@ package final class ByzantineCore {
             RoundTrips(signer.terms), Reports(signer.terms), HistoryFetch(signer.terms)
         )
         window = SendWindow(settings, signer.terms)
+        (laneWatch, catchUpWatch) = (LaneWatch(me: settings.me), CatchUpWatch(settings))
         log.add(.append(.sharedTypes(settings.sharedTypes)))
         beginGeneration(hasLostVotes: hasLostVotes)
         follow(ground.tree.root)
@@ -219,7 +215,8 @@ package final class ByzantineCore {
         let bytes = batches.reduce(blocks.count * HeldBlock.overheadBytes) {
             $0 + $1.payload.count + Batch.overheadBytes
         }
-        guard historyFetch.take(bytes: bytes, from: member, now: timer.now) else { return true }
+        let isVouched = reports.block(at: decided.slot + 1) != nil
+        guard historyFetch.take(bytes: bytes, from: member, isVouched: isVouched, now: timer.now) else { return true }
         for block in blocks where block.slot > decided.slot {
             ground.tree.backlog.add(block, id: block.id(signer.keys), from: member)
         }
@@ -275,7 +272,9 @@ package final class ByzantineCore {
         guard signer.isValid(batch.claim, by: member) else { return false }
         if let known, known.position != batch.position { _ = note(Lie(of: member, known.claim, batch.claim)) }
         if member == sender, isTaken || isEarly { ground.peers.noteOwnBatch(of: member, now: timer.now) }
-        if isTaken { ground.lanes[member].add(batch, from: sender) }
+        if isTaken, batch.isAdmitted(by: settings) {
+            ground.lanes[member].add(batch, from: sender)
+        }
         if isEarly { ground.tree.backlog.add(batch, isChecked: true, from: sender) }
         ground.tree.offer(batch, from: sender, ground.lanes)
         return true
@@ -351,7 +350,9 @@ package final class ByzantineCore {
         answerRequests()
         let voted = agreement.votedBlocks(&ground)
         for block in voted { awaitBatches(of: block) }
-        if log.isDue(agreement.state, forDecision: checkpoints.isDue || timer.now - decidedAt >= settings.heartbeat) {
+        if log.isDue(
+            agreement.state, forDecision: checkpoints.isDue || timer.now - catchUpWatch.decidedAt >= settings.heartbeat)
+        {
             log.store(agreement.state, after: voted)
         }
         requestGaps()
@@ -362,7 +363,9 @@ package final class ByzantineCore {
     /// A member waits for all that it has voted for, also from its log or its backlog. Else the only one that has seen the decision would complain alone.
     private func awaitBatches(of block: HeldBlock) {
         for lane in ground.lanes.indices where lane != me && block.block.cut[lane].mark > ground.lanes[lane].tip.mark {
-            for batch in block.gathered[lane].reversed() { ground.lanes[lane].add(batch, from: me) }
+            for batch in block.gathered[lane].reversed() where batch.isAdmitted(by: settings) {
+                ground.lanes[lane].add(batch, from: me)
+            }
         }
     }
 
@@ -373,14 +376,9 @@ package final class ByzantineCore {
         ) {
             voice.send($0, to: [$1])
         }
-        // A snapshot has no events, so the member waits longer while the next block seems to be on its way.
-        let (now, timeout) = (timer.now, timer.timeout)
-        if !ground.peers.areAhead(of: decided.slot) || !ground.peers.areHeard(since: now - min(now, settings.timeout)) {
-            excusedAt = now
+        let isStalled = catchUpWatch.isStalled(at: decided.slot, ground.peers, timer) {
+            hasRoom && (historyFetch.isPromising(timer) || ground.peers.report(slot: decided.slot + 1))
         }
-        var isOnItsWay: Bool { historyFetch.isPromising(timer) || ground.peers.report(slot: decided.slot + 1) }
-        let isStalled =
-            now - decidedAt > timeout && (!hasRoom || !isOnItsWay || now - max(decidedAt, excusedAt) > 8 * timeout)
         checkpoints.review(decidedSlot: decided.slot, isStalled: isStalled, ground.peers)
         if let (request, donor) = checkpoints.request(now: timer.now, timeout: timer.timeout, ground.peers) {
             voice.send(request, to: [donor])
@@ -389,7 +387,7 @@ package final class ByzantineCore {
 
     /// One of an origin's links is always the slowest. A second copy of what waits there would only slow it further.
     private func requestGaps() {
-        let isPatient = longestWait < timer.timeout / 2 && ground.peers.areAhead(of: decided.slot)
+        let isPatient = laneWatch.longestWait < timer.timeout / 2 && ground.peers.areAhead(of: decided.slot)
         let (peers, since) = (ground.peers, timer.now - min(timer.now, 2 * timer.spread))
         ground.tree.endStep(now: timer.now, retry: timer.retry) {
             isPatient && peers.isOnlyLate($0, since: since)
@@ -476,7 +474,7 @@ package final class ByzantineCore {
         reports.noteDecided(block.id.slot)
         for lane in ground.lanes.indices { ground.lanes[lane].decide(block.block.cut[lane]) }
         agreement.noteDecided(block, &ground)
-        decidedAt = timer.now
+        catchUpWatch.noteDecided(now: timer.now)
     }
 
     /// A member complains when any batch stays undecided for a timeout ◆, unless it is far behind itself or no quorum has started yet.
@@ -487,17 +485,7 @@ package final class ByzantineCore {
         let isExcused =
             isNewView || !ground.peers.haveStarted
             || ground.peers.areAhead(of: decided.slot + (checkpoints.isFetching ? 0 : ClusterTerms.slotWindow))
-        longestWait = 0
-        for lane in ground.lanes.indices {
-            if isExcused { ground.lanes[lane].restartWait() }
-            var waited = ground.lanes[lane].waited(now: timer.now)
-            if lane == me, let mark = ground.lanes[me].awaitedMark {
-                // The time on its own link is not the leader's fault.
-                if !ground.peers.hold(mark, of: me) { sendingAt = timer.now }
-                waited = min(waited, timer.now - sendingAt)
-            }
-            longestWait = max(longestWait, waited)
-        }
-        if longestWait > timer.timeout { agreement.complain() }
+        laneWatch.look(at: &ground, now: timer.now, isExcused: isExcused)
+        if laneWatch.longestWait > timer.timeout { agreement.complain() }
     }
 }

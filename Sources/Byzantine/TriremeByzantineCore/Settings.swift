@@ -66,6 +66,8 @@ package struct MemberSettings: Sendable {
     package var salt: UInt64 = 0
     /// Of those types that members must have alike. The log has it, so that a later start may have other queries.
     package var sharedTypes: Hash = .zero
+    /// Whether a batch's commands keep the decoder's limits. It must depend on nothing but the bytes.
+    package var admits: @Sendable (_ payload: [UInt8]) -> Bool = { _ in true }
 
     package init(me: Int) { self.me = me }
 }

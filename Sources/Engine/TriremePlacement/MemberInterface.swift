@@ -6,6 +6,8 @@ import TriremeTransport
 package struct MemberInterface {
     /// The one that the configuration names, or else the one that has the member's address.
     package let name: String
+    /// That of the interface which the configuration names, where no interface has the member's address.
+    package let addressBehindNAT: IPAddress?
     private let address: IPAddress?
     /// `nil` where no card has the address. A host that is routed to has it on loopback.
     private let holder: String?
@@ -16,6 +18,8 @@ package struct MemberInterface {
         let found = address.flatMap { Self.find("\($0.isLoopback ? .loopback(v6: $0.isV6) : $0)") }
         // The start refuses an address that no interface has, and lists those that there are.
         name = named.isEmpty ? found.map(Self.name) ?? text : Self.find(named).map(Self.name) ?? named
+        let other = found == nil && !named.isEmpty ? Self.find(named).map { IPAddress($0.address) } : nil
+        addressBehindNAT = other?.isLoopback == false && other?.isV6 == address?.isV6 ? other : nil
         holder = found.flatMap { $0.loopback ? nil : Self.withoutLabel(Self.name($0)) }
     }
 

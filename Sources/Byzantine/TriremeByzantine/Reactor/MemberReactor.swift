@@ -91,6 +91,7 @@ final class MemberReactor {
         self.disk = disk
         shared.watch(FileWatch(disk.log.device.directory))
         setup = try setup.underTerms(of: found.contents, in: path)
+        reporter.joinToken = setup.joinToken
         let signer = setup.signer
         if found.contents.state == nil, start == .again, found.loss == nil {
             throw TriremeError(

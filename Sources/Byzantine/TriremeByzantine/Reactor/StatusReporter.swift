@@ -20,6 +20,8 @@ struct StatusReporter {
     private var dueAt: UInt64 = 0
     private var quietUntil: [String: UInt64] = [:]
     private var now: UInt64 = 0
+    /// Under the terms of the directory, once that is read.
+    var joinToken: String = ""
 
     init(_ shared: MemberShare) {
         (self.shared, last) = (shared, ByzantineStatus(id: shared.setup.settings.me))
@@ -39,7 +41,7 @@ struct StatusReporter {
         watchLags(report)
         var status = ByzantineStatus(report, shared.setup, tallies: runner.tallies, areBehind: lags.map(\.isBehind))
         for link in links { status.members[link.peer].droppedDatagrams = link.droppedDatagrams }
-        status.stall = stalls.reason(report)
+        (status.stall, status.joinToken) = (stalls.reason(report), joinToken)
         status.isReady = status.isReady && status.stall == nil
         shared.publish(status, now: now)
         logChanges(to: status)
@@ -118,7 +120,7 @@ struct StatusReporter {
             if keepsDropping(member, formerCount: former?.droppedDatagrams ?? 0) {
                 warnRarely(
                     "dropped \(member.id)",
-                    "member \(member.id) is not heard, and datagrams on its link are dropped: compare clusterID, the public keys, the addresses, batchBytes, log and the service's types with its own"
+                    "member \(member.id) is not heard, and datagrams on its link are dropped: compare clusterID, the public keys, the addresses, batchBytes, log and the service's types with its own; if only queries, replies or names of types have changed, start the new member with joinToken"
                 )
             } else if former?.isHeard == true, !member.isHeard {
                 warnRarely("silent \(member.id)", "member \(member.id) is silent")

@@ -196,13 +196,21 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
         index += UInt32(max(count, 1))
     }
 
+    /// The first limit that one of a batch's commands breaks.
+    static func brokenLimit(in payload: [UInt8], _ wire: Wire<Service.Command>) -> KeyLimit? {
+        var limit: KeyLimit?
+        if wire.mayHaveSlowKeys { _ = commandCount(in: payload) { limit = limit ?? wire.brokenLimit(in: $0) } }
+        return limit
+    }
+
     /// Every member passes over a batch that is not a list of whole commands ◆.
-    static func commandCount(in payload: [UInt8]) -> Int {
+    static func commandCount(in payload: [UInt8], each visit: (UnsafeRawBufferPointer) -> Void = { _ in }) -> Int {
         payload.withUnsafeBytes { bytes in
             var (count, offset) = (0, 0)
             while offset + CommandLayout.headerBytes <= bytes.count {
-                offset += CommandLayout.footprint(
-                    Int(UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt32.self))))
+                let length = Int(UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt32.self)))
+                visit(UnsafeRawBufferPointer(rebasing: bytes[(offset + CommandLayout.headerBytes)...].prefix(length)))
+                offset += CommandLayout.footprint(length)
                 count += 1
             }
             return offset == bytes.count ? count : 0

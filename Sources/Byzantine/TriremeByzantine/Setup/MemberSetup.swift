@@ -3,6 +3,7 @@ import CTrireme
 import TriremeByzantineCore
 import TriremeCore
 import TriremeEncryption
+import TriremePlacement
 import TriremeStorage
 import TriremeTransport
 
@@ -11,8 +12,11 @@ struct EncodedTypes: Sendable {
     let all: [UInt8]
     /// Of those that members must have alike, without the names of types.
     let shared: [UInt8]
+    /// See ``MemberSettings/admits``.
+    let admits: @Sendable ([UInt8]) -> Bool
 
-    init<All, Shared>(all: All.Type, shared: Shared.Type) {
+    init<All, Shared>(all: All.Type, shared: Shared.Type, admits: @escaping @Sendable ([UInt8]) -> Bool) {
+        self.admits = admits
         let nodes: Wire<[TypeLayout.Node]> = TransactionCoding.wire()
         var unnamed = (TransactionCoding.wire() as Wire<Shared>).typeLayout.nodes
         for index in unnamed.indices { unnamed[index].name = "" }
@@ -39,6 +43,7 @@ struct MemberSetup: Sendable {
     private(set) var links: [(peer: Int, options: UDPNetworkOptions)] = []
     private let own: MemberKey
 
+    var joinToken: String { JoinToken.text(foundingTypes: terms.types, sharedTypes: settings.sharedTypes) }
     var signer: Signer { Signer(keys, terms) }
     var geometry: LogGeometry {
         LogGeometry(segmentBytes: configuration.segmentMebibytes << 20, segments: configuration.segments)
@@ -54,7 +59,9 @@ struct MemberSetup: Sendable {
         )
     }
 
-    init(_ given: Configuration, id: Int, types: EncodedTypes, versions: ClosedRange<UInt64>) throws(TriremeError) {
+    init(_ given: Configuration, id: Int, types: EncodedTypes, versions: ClosedRange<UInt64>, joinToken: String?)
+        throws(TriremeError)
+    {
         let publicKeys = try given.publicKeys()
         try given.refuseOtherSettings()
         try given.validate()
@@ -70,7 +77,11 @@ struct MemberSetup: Sendable {
         settings.timeout = max(settings.timeout, UInt64(given.timeouts.suspicionMinMilliseconds) * 1_000)
         settings.timeoutMaximum = UInt64(given.timeouts.electionMaxMilliseconds) * 1_000
         settings.sharedTypes = keys.hash(.types, [], bytes: types.shared[...])
+        settings.admits = types.admits
         self.settings = settings
+        if let joinToken {
+            terms.types = try JoinToken.foundingTypes(from: joinToken, sharedTypes: settings.sharedTypes)
+        }
         let named = given.members.filter { $0.id != id && HostName.isNeeded($0.address) }
         hostNames = Dictionary(uniqueKeysWithValues: named.map { ($0.id, $0.address) })
         try deriveLinks()
@@ -138,15 +149,17 @@ struct MemberSetup: Sendable {
         }
         // A name that cannot be looked up yet gets its address later.
         let addresses = [low, high].map { IPAddress(configuration.members[$0].address) ?? 0 }
+        let interface: MemberInterface = configuration.interface(of: settings.me)
         guard let group = configuration.group.firstAddress(v6: configuration.prefersV6) else { return nil }
         let cluster = DatagramCluster(low: configuration.clusterID.low, high: configuration.clusterID.high)
         var options = UDPNetworkOptions(
             origin: DatagramOrigin(
                 cluster: cluster, group: Self.logGroup + UInt16(pair), me: ReplicaID(settings.me == low ? 0 : 1)),
             members: addresses.enumerated().map { UDPNetworkOptions.Member(id: ReplicaID($0), address: $1) },
-            interface: configuration.interface(of: settings.me).name, multicastAddress: group,
+            interface: interface.name, multicastAddress: group,
             port: configuration.group.port + UInt16(Configuration.portsOfPair * pair))
-        options.bindAddress = configuration.members[settings.me].bindAddress.flatMap { IPAddress($0) }
+        options.bindAddress =
+            configuration.members[settings.me].bindAddress.flatMap { IPAddress($0) } ?? interface.addressBehindNAT
         options.dscp = UInt8(configuration.dscp)
         (options.unicastOnly, options.joinedLanes, options.controlBuffers) = (true, 0, 8)
         (options.mtuBytes, options.keys) = (configuration.mtu, KeyFile([secret]).ring(isRequired: true))

@@ -182,7 +182,7 @@ struct Agreement {
         guard tip.slot <= root.id.slot || path.ready.contains(where: { $0.id == tip }) else { return }
         var last = root
         for block in path.ready where block.id.slot <= max(tip.slot, root.id.slot + ClusterTerms.prepareWindow) {
-            guard block.id.slot <= tip.slot || isAcceptable(block, after: last.block, ground.wallClock, timeout) else {
+            guard block.id.slot <= tip.slot || isAcceptable(block, after: last.block, ground, timeout) else {
                 break
             }
             last = block
@@ -190,15 +190,19 @@ struct Agreement {
         if last.id.slot > tip.slot || last.id == tip { (state.tip, state.isTipPrepared) = (last.id, true) }
     }
 
-    /// The member has the block's version, and the block's time does not fall, and its clock was near this member's when it came ◆.
-    private mutating func isAcceptable(_ held: HeldBlock, after parent: Block, _ wallClock: UInt64, _ timeout: UInt64)
+    /// The member has the block's version and admits its batches, and the block's time does not fall, and its clock was near this member's when it came ◆.
+    private mutating func isAcceptable(_ held: HeldBlock, after parent: Block, _ ground: Ground, _ timeout: UInt64)
         -> Bool
     {
-        let (block, tolerance) = (held.block, ClusterTerms.clockTolerance)
+        let (block, tolerance, wallClock) = (held.block, ClusterTerms.clockTolerance, ground.wallClock)
         let latest = min(held.arrival.latest, wallClock)
         // Clocks pace the requests for snapshots. A leader that could hold their batches back for long could save many up.
         guard !held.asksForSnapshot || wallClock - latest <= max(tolerance, timeout) else { return false }
         guard block.version >= parent.version, settings.versions.contains(block.version) else { return false }
+        guard ground.peers.includeEarlierRelease || held.gathered.joined().allSatisfy({ $0.isAdmitted(by: settings) })
+        else {
+            return false
+        }
         let isTimely = ClusterTerms.isNear(block.clock, from: held.arrival.earliest, to: latest)
         if !isTimely { untimelySlot = block.slot }
         return isTimely && block.time == max(parent.time, block.clock)

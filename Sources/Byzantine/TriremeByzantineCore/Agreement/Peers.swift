@@ -75,6 +75,9 @@ struct Peers {
     /// Whether enough others for a quorum were heard since this member's start.
     var haveStarted: Bool { all.count { $0.status != nil } >= 2 * terms.faults }
 
+    /// Whether an honest member runs a release that votes for slow keys. Such members would depose every leader until one is decided.
+    var includeEarlierRelease: Bool { all.count { $0.status?.hasVersion2 == false } > terms.faults }
+
     /// Whether an honest member was heard since then.
     func areHeard(since time: UInt64) -> Bool { all.count { $0.status != nil && $0.heardAt >= time } > terms.faults }
     /// Whether an honest member has decided beyond this slot.

@@ -19,7 +19,8 @@ struct ViewTimer {
     init(_ settings: MemberSettings) { self.settings = settings }
 
     private func bounded(_ time: UInt64) -> UInt64 { max(min(time, settings.timeoutMaximum), settings.timeout) }
-    private var firstTimeout: UInt64 { bounded(Self.roundTripsPerTimeout * roundTrip) }
+    /// Before any change of view has doubled it.
+    var firstTimeout: UInt64 { bounded(Self.roundTripsPerTimeout * roundTrip) }
     var timeout: UInt64 { bounded(factor * firstTimeout) }
 
     /// After so long, a member repeats what has had no effect. It grows more slowly than the timeout, so a longer view has room for more attempts.

@@ -5,6 +5,8 @@ struct History {
     static let runSlots: Int = 1_500
     /// The same for blocks and batches of this weight. One batch always fits.
     private static let messageBytes: Int = 60_000
+    /// A link holds 48 large messages, and drops further ones.
+    private static let runMessages: Int = 30
 
     /// Consecutive slots.
     private(set) var blocks: [HeldBlock] = []
@@ -43,23 +45,21 @@ struct History {
 
     /// Answers ``Message/fetchHistory(from:bytes:withBlocks:)``, and returns how many bytes that takes.
     func sendRun(from first: UInt64, bytes: Int, withBlocks: Bool, send: (Message) -> Void) -> Int {
-        var (run, weight) = ([HeldBlock](), 0)
-        while weight < bytes, run.count < Self.runSlots, let block = self[first &+ UInt64(run.count)] {
-            run.append(block)
-            weight += block.weight
-        }
-        guard !run.isEmpty else { return 0 }
-        send(.decided(from: first, run.map(\.id.hash)))
-        guard withBlocks else { return run.count * MemoryLayout<Hash>.size }
+        var (hashes, weight, messages) = ([Hash](), 0, [Message]())
         var (blocks, batches, used) = ([Block](), [SignedBatch](), 0)
         func makeRoom(for weight: Int) {
             if used > 0, used + weight > Self.messageBytes {
-                send(.history(exchange(&blocks, with: []), exchange(&batches, with: [])))
+                messages.append(.history(exchange(&blocks, with: []), exchange(&batches, with: [])))
                 used = 0
             }
             used += weight
         }
-        for block in run {
+        while weight < bytes, hashes.count < Self.runSlots, messages.count < Self.runMessages,
+            let block = self[first &+ UInt64(hashes.count)]
+        {
+            hashes.append(block.id.hash)
+            weight += block.weight
+            guard withBlocks else { continue }
             makeRoom(for: HeldBlock.overheadBytes)
             blocks.append(block.block)
             for batch in block.batches {
@@ -67,7 +67,10 @@ struct History {
                 batches.append(batch.signed)
             }
         }
-        send(.history(blocks, batches))
+        guard !hashes.isEmpty else { return 0 }
+        send(.decided(from: first, hashes))
+        guard withBlocks else { return hashes.count * MemoryLayout<Hash>.size }
+        for message in messages + [.history(blocks, batches)] { send(message) }
         return weight
     }
 }

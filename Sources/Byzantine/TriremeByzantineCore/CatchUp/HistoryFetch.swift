@@ -37,9 +37,11 @@ struct HistoryFetch {
         if member == round?.donor, first == round?.first, count > 0 { round?.lastSlot = first + UInt64(count - 1) }
     }
     /// Returns whether the member was asked for so much.
-    mutating func take(bytes: Int, from member: Int, now: UInt64) -> Bool {
+    ///
+    /// - Parameter isVouched: an honest member has told the next slot's hash. Without that, no part of a run can help.
+    mutating func take(bytes: Int, from member: Int, isVouched: Bool, now: UInt64) -> Bool {
         credits[member] = max(credits[member] - bytes, -1)
-        if credits[member] >= 0 { hope?.since = now }
+        if credits[member] >= 0, isVouched { hope?.since = now }
         if member == round?.donor { round?.partAt = now }
         return credits[member] >= 0
     }

@@ -53,6 +53,7 @@ package final class Batch {
     package let position: LanePosition
     /// The number of the log's rewrite that has it; 0 for none.
     var storedIn: UInt64 = 0
+    private var verdict: Bool?
 
     init(_ signed: SignedBatch, _ keys: any SigningKeys) {
         (self.signed, position) = (signed, LanePosition(signed.mark, hash: signed.hash(keys)))
@@ -72,6 +73,13 @@ package final class Batch {
 
     var claim: SignedClaim { SignedClaim(Self.claim(position), signed.signature) }
     var weight: Int { signed.payload.count + Self.overheadBytes }
+
+    /// No lane takes any other batch, so a member never proposes one or waits for one. It still executes one that is decided.
+    func isAdmitted(by settings: MemberSettings) -> Bool {
+        if let verdict { return verdict }
+        verdict = settings.admits(signed.payload)
+        return verdict == true
+    }
 
     private static func claim(_ position: LanePosition) -> Claim {
         Claim(.batch, round: position.mark.generation, place: position.mark.sequence, hash: position.hash)
