@@ -1,5 +1,6 @@
 // Real members: keys, sockets, logs and threads.
 import Foundation
+import Synchronization
 import Testing
 import TriremeByzantine
 import TriremeByzantineCore
@@ -124,6 +125,7 @@ import TriremeByzantineSimulator
         members.removeLast().stop()
         try FileManager.default.removeItem(atPath: firms.folder + "/2")
         for id in 2...3 { members.append(try await firms.start(id, joins: true)) }
+        try await eventually { members[0].status.description.contains("allowStale at each survivor") }
         _ = try? await members[0].submit(.book(1), timeout: .seconds(1))
         try await eventually { members[0].status.stall?.contains("allowStale at each survivor") == true }
         let path = firms.folder + "/backup"
@@ -178,6 +180,7 @@ import TriremeByzantineSimulator
         defer { for member in members { member.stop() } }
         members.append(try await firms.start(2, format: true, filter: nil) { $0.segments = 16 })
         try await eventually { firms.hasLogged("member 2 is not heard, and datagrams") }
+        try await eventually { members[2].status.description.contains("drops the datagrams of others") }
         members.removeLast().stop()
         // By now the last member has been silent for as long, and the first datagrams of its start are dropped too.
         members.append(try await firms.start(3, format: true))
@@ -302,6 +305,54 @@ import TriremeByzantineSimulator
         #expect(members[1].status.metrics.contains("trireme_byzantine_member_lied{member=\"3\"} 1\n"))
         #expect(members[1].status.description.contains("provably lied: it has signed two different batches"))
         try await eventually { firms.hasLogged("member 3 has provably lied") }
+    }
+
+    /// Changes or drops what its member sends.
+    private final class Editing: MessageFilter {
+        private let edit: (Message) -> Message?
+        init(_ edit: @escaping (Message) -> Message?) { self.edit = edit }
+
+        func hears(_ message: Message, from member: Int, send: Send) -> Bool { true }
+        func act(send: Send) {}
+        func says(_ message: Message, to member: Int, send: Send) {
+            if let message = edit(message) { send(message, member) }
+        }
+    }
+
+    @Test func aMemberThatNobodyHearsIsNotReadyUntilTheyDo() async throws {
+        let firms = try Firms()
+        let isCut = Mutex(false)
+        let filter: @Sendable (Signer) -> any MessageFilter = { _ in
+            Editing { message in isCut.withLock { $0 } ? nil : message }
+        }
+        let members = try await firms.found(0..<3) + [firms.start(3, format: true, filter: filter)]
+        defer { for member in members { member.stop() } }
+        try await eventually { members[3].status.isReady }
+        isCut.withLock { $0 = true }
+        let booking = Task { try await members[3].submit(.book(5)) }
+        let load = Task { while !Task.isCancelled { try await members[0].submit(.book(1)) } }
+        defer { load.cancel() }
+        try await eventually { firms.hasLogged("the others do not get its commands") && !members[3].status.isReady }
+        isCut.withLock { $0 = false }
+        #expect(try await booking.value == 5)
+        try await eventually { firms.hasLogged("is ready again") }
+    }
+
+    @Test func aMemberWhoseClockDiffersFromAllOthersSaysSo() async throws {
+        let firms = try Firms()
+        var members = try await firms.found(0..<1)
+        defer { for member in members { member.stop() } }
+        try await eventually { members[0].status.description.contains("it hears no quorum") }
+        let filter: @Sendable (Signer) -> any MessageFilter = { _ in
+            Editing { message in
+                guard case .status(var status) = message else { return message }
+                status.wallClock += 60_000_000
+                return .status(status)
+            }
+        }
+        for id in 1...2 { members.append(try await firms.start(id, format: true, filter: filter)) }
+        try await eventually { members[0].status.description.contains("correct the wrong clocks") }
+        #expect(members[0].status.description.contains("member 1 has another clock"))
     }
 
     @Test func withoutAQuorumACommandsOutcomeIsUnknown() async throws {

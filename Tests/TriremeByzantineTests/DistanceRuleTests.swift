@@ -87,6 +87,31 @@ import TriremeByzantineCore
         #expect(scene.core.report.timeout == timeout)
     }
 
+    private func changeViews(_ scene: Scene, _ edit: (inout Status, _ member: Int) -> Void = { _, _ in }) {
+        for view in 1...8 as ClosedRange<UInt64> {
+            scene.tell(from: [0, 1, 2], view: view) { status, member in
+                status.wallClock = Scene.wallClock
+                edit(&status, member)
+            }
+        }
+    }
+
+    @Test func viewsInWhichNoQuorumCouldVoteDoNotRaiseTheTimeout() {
+        let (lost, late) = (Scene(), Scene())
+        changeViews(lost) { status, member in status.isRecovering = member < 2 }
+        changeViews(late) { status, member in status.wallClock -= member < 2 ? 5_000_000 : 0 }
+        for scene in [lost, late] { #expect(scene.core.report.view == 8 && scene.core.report.timeout == 150_000) }
+    }
+
+    @Test(arguments: [false, true]) func theTimeoutFallsBackWithinSecondsUnlessABatchWaits(waits: Bool) {
+        let scene = Scene()
+        changeViews(scene)
+        let raised = scene.core.report.timeout
+        if waits { scene.receive(.batch(scene.batch(of: 1).signed), from: 1) }
+        scene.step(milliseconds: 2_600)
+        #expect(raised > 9_000_000 && scene.core.report.timeout == (waits ? raised : 150_000))
+    }
+
     @Test(arguments: [([0, 0, 0], 8), ([3, 0, 0], 6), ([20, 0, 0], 4), ([9, 9, 0], 8), ([40, 0, 0], 8)])
     func theWindowShrinksWhileOneLinkLags(queues: [Int], batches: Int) {
         let scene = Scene()

@@ -27,14 +27,21 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
         public let invalidMessages: UInt64
         /// Datagrams on its link that did not decrypt or were replayed. Anybody on the network may have sent those.
         public internal(set) var droppedDatagrams: UInt64 = 0
+        let hasOtherClock: Bool
+
+        fileprivate var standing: String {
+            isVoting ? "votes" : hasOtherClock ? "has another clock" : isBehind ? "is behind" : "does not vote"
+        }
     }
 
     /// The member that tells this.
     public let id: Int
     /// Whether it hears a quorum of voting members, has a sound state, and is neither behind nor stalled.
     public internal(set) var isReady: Bool = false
-    /// Why it has executed nothing for two seconds although commands wait, if that is so.
+    /// Why it has executed nothing for two seconds although commands wait, or none of its own commands, if that is so.
     public internal(set) var stall: String?
+    /// Why it is not ready, also while no command waits.
+    var obstacle: String?
     /// Why it has ended by itself, if it has.
     public internal(set) var failure: TriremeError?
     /// It rises by one with each change of the leader.
@@ -91,7 +98,8 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
                     clamping: id == setup.settings.me ? setup.settings.versions.upperBound : member.newestVersion),
                 executedBytes: tallies[id].bytes, refusedCommands: tallies[id].refusedCommands,
                 decidedSlot: member.decidedSlot,
-                lie: member.lie.map(Self.sentence), invalidMessages: member.invalidMessages)
+                lie: member.lie.map(Self.sentence), invalidMessages: member.invalidMessages,
+                hasOtherClock: member.hasOtherClock)
         }
         isReady =
             members.count(where: \.isVoting) >= setup.terms.quorum && !areBehind[id] && report.isStateSound
@@ -109,18 +117,18 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
     public var description: String {
         let isBehind =
             members.contains { $0.id == id && $0.isBehind } && members.contains { $0.decidedSlot > executedSlot }
-        let reason = stall ?? (isBehind ? "it catches up" : nil)
+        let reason = (stall ?? obstacle ?? (isBehind ? "it catches up" : nil)).map { " (\($0))" } ?? ""
         let standing =
             failure.map { "has ended (\($0))" }
             ?? (isRecovering
-                ? "recovers, and counts as faulty"
-                : isReady ? "is ready" : "is not ready" + (reason.map { " (\($0))" } ?? ""))
+                ? "recovers, and counts as faulty" + reason
+                : isReady ? "is ready" : "is not ready" + reason)
         let head =
             "member \(id) \(standing): view \(view), leader \(leader), decided \(decidedSlot), executed \(executedSlot), stable \(stableSlot)"
         let others = members.filter { $0.id != id }.map { member in
             "member \(member.id) "
                 + (member.isHeard
-                    ? "\(member.isVoting ? "votes" : member.isBehind ? "is behind" : "does not vote"), decided \(member.decidedSlot)"
+                    ? "\(member.standing), decided \(member.decidedSlot)"
                     : "is not heard")
                 + ", \(member.executedBytes) bytes executed"
                 + (member.refusedCommands > 0 ? ", \(member.refusedCommands) commands refused" : "")

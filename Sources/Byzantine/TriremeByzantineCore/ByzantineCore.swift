@@ -481,11 +481,15 @@ package final class ByzantineCore {
     private func watchLeader() {
         agreement.followWishes(ground.peers)
         let isNewView = exchange(&timedView, with: agreement.state.view) != agreement.state.view
-        if isNewView { timer.noteNewView() }
+        if isNewView {
+            let others = ground.peers.countVoters(since: timer.viewBeganAt, wallClock: ground.wallClock)
+            timer.noteNewView(hadQuorum: others + (agreement.state.isRecovering ? 0 : 1) >= terms.quorum)
+        }
         let isExcused =
             isNewView || !ground.peers.haveStarted
             || ground.peers.areAhead(of: decided.slot + (checkpoints.isFetching ? 0 : ClusterTerms.slotWindow))
         laneWatch.look(at: &ground, now: timer.now, isExcused: isExcused)
+        timer.note(longestWait: laneWatch.longestWait)
         if laneWatch.longestWait > timer.timeout { agreement.complain() }
     }
 }

@@ -45,12 +45,22 @@ func answer(_ words: [String], at replica: ByzantineReplica<Ledger>) async throw
     }
 }
 
+/// Prints the file from which a new cluster should begin.
+func nameNewest(of paths: ArraySlice<String>, clusterFile: String) throws(TriremeError) {
+    let configuration = try Configuration(file: clusterFile)
+    let backups = try paths.map { path throws(TriremeError) in
+        (path: path, backup: try ByzantineBackup(path: path, of: configuration))
+    }
+    if let newest = backups.max(by: { $1.backup.isNewer(than: $0.backup) }) { say(newest.path) }
+}
+
 func serve(_ words: [String]) async throws(TriremeError) {
+    if words.count >= 4, words[2] == "--newest" { return try nameNewest(of: words[3...], clusterFile: words[1]) }
     let options = Array(words.dropFirst(4))
     let restores = options.first == "--restore" && options.count == 3
     guard words.count >= 4, let id = Int(words[2]), restores || [[], ["--format"], ["--join"]].contains(options) else {
         fail(
-            "the arguments are CLUSTER-FILE ID DIRECTORY, and then perhaps --format, --join or --restore BACKUP ITS-CLUSTER-FILE"
+            "the arguments are CLUSTER-FILE ID DIRECTORY, and then perhaps --format, --join or --restore BACKUP ITS-CLUSTER-FILE; or CLUSTER-FILE --newest BACKUP..."
         )
     }
     let backup = restores ? try ByzantineBackup(path: options[1], of: Configuration(file: options[2])) : nil

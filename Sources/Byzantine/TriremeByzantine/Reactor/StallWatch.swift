@@ -1,33 +1,58 @@
-// Says why a member that hears the others still executes nothing. Pure.
+// Says why a member executes nothing, or none of its own commands. Pure.
 import TriremeByzantineCore
 
 struct StallWatch {
     let limitMicroseconds: UInt64
-    private let faults: Int
+    private let terms: ClusterTerms
     private var executedSlot: UInt64 = 0
     private var since: UInt64?
+    private var unsent: (batch: LaneMark?, since: UInt64) = (nil, 0)
 
     /// - Parameter timeout: the configured one. The present one doubles again and again during a stall.
-    init(faults: Int, timeout: UInt64) { (self.faults, limitMicroseconds) = (faults, max(2_000_000, 2 * timeout)) }
+    init(_ terms: ClusterTerms, timeout: UInt64) {
+        (self.terms, limitMicroseconds) = (terms, max(2_000_000, 2 * timeout))
+    }
 
-    /// `nil` while the member gets on, or has nothing to do.
-    mutating func reason(_ report: CoreReport) -> String? {
-        let isBehind = report.members.count { $0.decidedSlot > report.executed.slot } > faults
-        let hasWork = report.hasUndecidedBatches || isBehind || report.decidedSlot > report.executed.slot
-        if exchange(&executedSlot, with: report.executed.slot) != report.executed.slot || !hasWork { since = nil }
-        guard hasWork else { return nil }
-        since = since ?? report.now
-        guard report.now - (since ?? 0) > limitMicroseconds else { return nil }
-        if report.members.count(where: \.isRecovering) > faults {
+    /// What keeps a member from being ready, whether or not commands wait.
+    ///
+    /// - Parameter dropsDatagrams: a silent member's datagrams keep coming, and do not decrypt.
+    func obstacle(_ report: CoreReport, dropsDatagrams: Bool) -> String? {
+        if report.members.count(where: \.isRecovering) > terms.faults {
             return
                 "too many members have lost their disks: write a backup with allowStale at each survivor, and found a new cluster from the newest by ByzantineBackup.isNewer"
         }
+        if report.members.count(where: \.isHeard) < terms.quorum {
+            return dropsDatagrams
+                ? "it hears no quorum, and drops the datagrams of others: compare clusterID, the public keys, the addresses, batchBytes, log and the service's types with theirs"
+                : "it hears no quorum: check that the others run, and that their datagrams reach this host"
+        }
+        if report.members.count(where: { $0.hasOtherClock && $0.isHeard }) > terms.faults {
+            return "its clock is more than a second from those of the others: correct the wrong clocks"
+        }
+        return nil
+    }
+
+    /// `nil` while the member gets on, or has nothing to do.
+    mutating func reason(_ report: CoreReport, obstacle: String?) -> String? {
+        let isBehind = report.members.count { $0.decidedSlot > report.executed.slot } > terms.faults
+        let hasWork = report.hasUndecidedBatches || isBehind || report.decidedSlot > report.executed.slot
+        if exchange(&executedSlot, with: report.executed.slot) != report.executed.slot || !hasWork { since = nil }
+        if hasWork { since = since ?? report.now }
+        let hearsQuorum = report.members.count(where: \.isHeard) >= terms.quorum
+        if unsent.batch != report.unsentBatch || !hearsQuorum { unsent = (report.unsentBatch, report.now) }
+        let isUnheard = unsent.batch != nil && report.now - unsent.since > limitMicroseconds
+        let unheard = "the others do not get its commands: check the firewalls and routes from this host to them"
+        guard let since, report.now - since > limitMicroseconds else { return isUnheard ? unheard : nil }
+        return obstacle ?? cause(report) ?? (isUnheard && !isBehind ? unheard : Self.guess(report, isBehind: isBehind))
+    }
+
+    private func cause(_ report: CoreReport) -> String? {
         if report.isFetchingSnapshot { return "it fetches a snapshot" }
-        if report.members.count(where: \.hasOtherState) > faults {
+        if report.members.count(where: \.hasOtherState) > terms.faults {
             return
                 "no quorum has this member's state, so no snapshot becomes stable: make the service deterministic, and start all members with that program"
         }
-        if report.members.count(where: \.hasOtherFounding) > faults {
+        if report.members.count(where: \.hasOtherFounding) > terms.faults {
             return
                 "other members were founded with another state: if a quorum of them runs, empty this directory and start with joins: true; "
                 + "else give all one backup, a new clusterID and empty directories"
@@ -35,12 +60,13 @@ struct StallWatch {
         if report.decidedSlot > report.executed.slot {
             return "it waits for a snapshot to become stable and stored: check the members' disks"
         }
-        if !isBehind, let member = report.members.firstIndex(where: { $0.hasOtherClock && $0.isHeard }) {
-            return
-                "no quorum votes, and the clock of member \(member) is more than a second from this member's: correct the wrong one"
-        }
-        return isBehind
-            ? "it is behind the others, and cannot catch up"
-            : "no quorum votes: check who is heard, and the members' clocks and disks"
+        return nil
+    }
+
+    private static func guess(_ report: CoreReport, isBehind: Bool) -> String {
+        if isBehind { return "it is behind the others, and cannot catch up" }
+        return report.members.firstIndex { $0.hasOtherClock && $0.isHeard }.map {
+            "no quorum votes, and the clock of member \($0) is more than a second from this member's: correct the wrong one"
+        } ?? "no quorum votes: check who is heard, and the members' clocks and disks"
     }
 }

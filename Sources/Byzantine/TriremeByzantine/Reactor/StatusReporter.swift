@@ -16,6 +16,7 @@ struct StatusReporter {
     private var lags: [LagWatch]
     /// For each member that is not heard, when its link dropped the first and the last datagram of a series.
     private var drops: [Int: (first: UInt64, last: UInt64)] = [:]
+    private var hasWarnedOfStall: Bool = false
     private var untimelySlot: UInt64 = 0
     private var dueAt: UInt64 = 0
     private var quietUntil: [String: UInt64] = [:]
@@ -25,7 +26,7 @@ struct StatusReporter {
 
     init(_ shared: MemberShare) {
         (self.shared, last) = (shared, ByzantineStatus(id: shared.setup.settings.me))
-        stalls = StallWatch(faults: shared.setup.terms.faults, timeout: shared.setup.settings.timeout)
+        stalls = StallWatch(shared.setup.terms, timeout: shared.setup.settings.timeout)
         lags = Array(
             repeating: LagWatch(limitMicroseconds: stalls.limitMicroseconds), count: shared.setup.terms.members)
     }
@@ -41,11 +42,17 @@ struct StatusReporter {
         watchLags(report)
         var status = ByzantineStatus(report, shared.setup, tallies: runner.tallies, areBehind: lags.map(\.isBehind))
         for link in links { status.members[link.peer].droppedDatagrams = link.droppedDatagrams }
-        (status.stall, status.joinToken) = (stalls.reason(report), joinToken)
+        let dropsDatagrams = drops.values.contains { $0.last - $0.first > Self.seriesNanoseconds }
+        status.obstacle = stalls.obstacle(report, dropsDatagrams: dropsDatagrams)
+        (status.stall, status.joinToken) = (stalls.reason(report, obstacle: status.obstacle), joinToken)
         status.isReady = status.isReady && status.stall == nil
         shared.publish(status, now: now)
         logChanges(to: status)
-        if let stall = status.stall { warnRarely(stall, "this member executes nothing, since \(stall)") }
+        if let stall = status.stall {
+            if warnRarely(stall, "this member is not ready, since \(stall)") { hasWarnedOfStall = true }
+        } else if status.isReady, exchange(&hasWarnedOfStall, with: false) {
+            shared.log(.notice, "this member is ready again")
+        }
         for (id, member) in report.members.enumerated() where member.hasOtherFounding {
             warnRarely(
                 "founding \(id)",
@@ -137,9 +144,11 @@ struct StatusReporter {
         return now - first > Self.seriesNanoseconds
     }
 
-    private mutating func warnRarely(_ subject: String, _ line: String) {
-        guard now >= quietUntil[subject] ?? 0 else { return }
+    /// Returns whether it has logged the line.
+    @discardableResult private mutating func warnRarely(_ subject: String, _ line: String) -> Bool {
+        guard now >= quietUntil[subject] ?? 0 else { return false }
         quietUntil[subject] = now + Self.repeatNanoseconds
         shared.log(.warning, line)
+        return true
     }
 }

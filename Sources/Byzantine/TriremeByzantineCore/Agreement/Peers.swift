@@ -75,6 +75,13 @@ struct Peers {
     /// Whether enough others for a quorum were heard since this member's start.
     var haveStarted: Bool { all.count { $0.status != nil } >= 2 * terms.faults }
 
+    /// How many of the others were heard since then, have their votes, and have nearly this member's clock.
+    func countVoters(since time: UInt64, wallClock: UInt64) -> Int {
+        others.count {
+            all[$0].status?.isRecovering == false && all[$0].heardAt >= time && !hasOtherClock($0, wallClock: wallClock)
+        }
+    }
+
     /// Whether an honest member runs a release that votes for slow keys. Such members would depose every leader until one is decided.
     var includeEarlierRelease: Bool { all.count { $0.status?.hasVersion2 == false } > terms.faults }
 

@@ -11,10 +11,13 @@ struct ViewTimer {
     private(set) var now: UInt64 = 0
     /// To a quorum.
     var roundTrip: UInt64 = 0
-    /// Each change of view doubles it.
+    /// A change of view doubles it.
     private var factor: UInt64 = 1
     private var hostTime: UInt64?
     private var changedAt: UInt64 = 0
+    private(set) var viewBeganAt: UInt64 = 0
+    /// The longest wait of a lane in a period without a change of view, and when that period began.
+    private var period: (longestWait: UInt64, since: UInt64) = (0, 0)
 
     init(_ settings: MemberSettings) { self.settings = settings }
 
@@ -38,8 +41,18 @@ struct ViewTimer {
         (factor, changedAt) = (max(factor / 2, 1), now)
     }
 
-    mutating func noteNewView() {
-        if factor * settings.timeout < settings.timeoutMaximum { factor *= 2 }
-        changedAt = now
+    /// Once decisions are quick again, the timeout falls to what they need. Else the next dead leader would cost as much as the last outage.
+    mutating func note(longestWait: UInt64) {
+        period.longestWait = max(period.longestWait, longestWait)
+        guard case let length = now - period.since, length > Self.calmTimeouts * firstTimeout else { return }
+        // A wait that is long beside the period may have been cut short by its end.
+        while factor > 1, 4 * period.longestWait < min(factor * firstTimeout, length) { factor /= 2 }
+        period = (0, now)
+    }
+
+    /// - Parameter hadQuorum: whether enough members could vote. Otherwise a longer timeout would not have helped.
+    mutating func noteNewView(hadQuorum: Bool) {
+        if hadQuorum, factor * settings.timeout < settings.timeoutMaximum { factor *= 2 }
+        (changedAt, viewBeganAt, period) = (now, now, (0, now))
     }
 }

@@ -171,7 +171,7 @@ extension DirectoryStage {
         case .founded, .memory:
             return StorageError(
                 .alreadyFormatted,
-                "data directory \(path): it is formatted already; start without \(.format) and \(.join), or give a new identity an absent or empty "
+                "data directory \(path): it is formatted already; start with neither \(.format) nor \(.join), or give a new identity an absent or empty "
                     + "directory")
         case .withoutSuperblock, .restoring: return refusalOfStart(path)
         case .foreign(let name):

@@ -30,7 +30,7 @@ extension Log where Device: ~Copyable {
         }
         throw StorageError(
             .alreadyFormatted,
-            "superblock: there is one already; start without \(.format) and \(.join), or give the new identity an empty directory"
+            "superblock: there is one already; start with neither \(.format) nor \(.join), or give the new identity an empty directory"
         )
     }
 
