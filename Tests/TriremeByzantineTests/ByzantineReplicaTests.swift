@@ -423,6 +423,23 @@ import TriremeByzantineSimulator
         }
     }
 
+    @Test func aMemberThatHasNotRecoveredYetIsToldToPassItsTokenAgain() async throws {
+        let firms = try Firms()
+        var members = [try await firms.start(0, First(total: 3), format: true)]
+        defer { for member in members { member.stop() } }
+        try await eventually { !members[0].status.joinToken.isEmpty }
+        let token = members[0].status.joinToken
+        let first = try await firms.start(3, Reporting(), joins: true, joinToken: token)
+        // It tells of its recovery once that is on its disk.
+        try await eventually { members[0].status.members[3].isHeard }
+        first.stop()
+        #expect(await refusal { try await firms.start(3, Reporting()) }.contains("start as you did then"))
+        let second = try await firms.start(3, Reporting(), joinToken: token)
+        defer { second.stop() }
+        for id in 1...2 { members.append(try await firms.start(id, First(total: 3), format: true)) }
+        #expect(try await second.query(2) == 6)
+    }
+
     private struct Labels: ReplicatedService {
         var count = 0
         mutating func execute(_ labels: [String: String], in context: inout Context) { count += 1 }

@@ -24,20 +24,23 @@ import TriremeByzantineCore
         #expect(scene.core.report.decidedSlot == 100 && scene.askedForBlocks.isEmpty)
     }
 
-    @Test func aRunFitsIntoItsLink() {
+    @Test(arguments: [1, 7]) func aRunFitsIntoItsLink(batchesInABlock: Int) {
         var terms = Scene.terms
         (terms.batchBytes, terms.snapshotIntervalBytes) = (31_000, 1 << 24)
         let scene = Scene(terms: terms)
         var (block, last) = (scene.root, Batch?.none)
-        for _ in 0..<50 {
+        for number in 1...56 {
             let batch = scene.batch(of: 1, after: last?.position, Array(repeating: 0, count: 31_000))
-            (block, last) = (scene.block(after: block, batch), batch)
+            last = batch
+            scene.receive(.batch(batch.signed), from: 1)
+            guard number.isMultiple(of: batchesInABlock) else { continue }
+            block = scene.block(after: block, batch)
             scene.report(block, batch, by: [0, 1])
         }
         scene.step(milliseconds: 200)
         scene.receive(.fetchHistory(from: 1, bytes: 2_000_000, withBlocks: true), from: 2)
-        #expect(scene.core.report.decidedSlot == 50)
-        #expect(scene.sent.count { if case .history = $0 { true } else { false } } == 31)
+        #expect(scene.core.report.decidedSlot == 56 / batchesInABlock)
+        #expect((28...31).contains(scene.sent.count { if case .history = $0 { true } else { false } }))
     }
 
     @Test func aRunWithAFalseSignatureIsInvalid() {
@@ -89,18 +92,25 @@ import TriremeByzantineCore
 
     private func changeViews(_ scene: Scene, _ edit: (inout Status, _ member: Int) -> Void = { _, _ in }) {
         for view in 1...8 as ClosedRange<UInt64> {
-            scene.tell(from: [0, 1, 2], view: view) { status, member in
-                status.wallClock = Scene.wallClock
-                edit(&status, member)
-            }
+            scene.tell(from: [0, 1, 2], view: view, edit)
         }
     }
 
     @Test func viewsInWhichNoQuorumCouldVoteDoNotRaiseTheTimeout() {
         let (lost, late) = (Scene(), Scene())
         changeViews(lost) { status, member in status.isRecovering = member < 2 }
-        changeViews(late) { status, member in status.wallClock -= member < 2 ? 5_000_000 : 0 }
-        for scene in [lost, late] { #expect(scene.core.report.view == 8 && scene.core.report.timeout == 150_000) }
+        changeViews(late) { status, _ in status.wallClock = Scene.wallClock - 1_050_000 }
+        #expect(lost.core.report.view == 8 && lost.core.report.timeout == 150_000)
+        #expect(late.core.report.timeout > 9_000_000, "a distant member's clock seems late, and it votes all the same")
+    }
+
+    @Test func aMemberWhoseBatchesLeaveOneByOneHasNoneThatStaysUnsent() {
+        let scene = Scene()
+        let positions = (0..<2).map { scene.core.seal([$0]) }
+        scene.tell(from: [0, 1])
+        #expect(scene.core.report.unsentBatch == positions[0].mark)
+        scene.tell(from: [0, 1]) { status, _ in status.held[3] = positions[0].mark }
+        #expect(scene.core.report.unsentBatch == nil)
     }
 
     @Test(arguments: [false, true]) func theTimeoutFallsBackWithinSecondsUnlessABatchWaits(waits: Bool) {

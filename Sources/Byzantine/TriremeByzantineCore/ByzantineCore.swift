@@ -482,7 +482,7 @@ package final class ByzantineCore {
         agreement.followWishes(ground.peers)
         let isNewView = exchange(&timedView, with: agreement.state.view) != agreement.state.view
         if isNewView {
-            let others = ground.peers.countVoters(since: timer.viewBeganAt, wallClock: ground.wallClock)
+            let others = ground.peers.countVoters(since: timer.viewBeganAt)
             timer.noteNewView(hadQuorum: others + (agreement.state.isRecovering ? 0 : 1) >= terms.quorum)
         }
         let isExcused =

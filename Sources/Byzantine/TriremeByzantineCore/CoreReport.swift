@@ -26,7 +26,7 @@ package struct CoreReport: Sendable {
     package let isFetchingSnapshot: Bool
     package let isStateSound: Bool
     package let hasUndecidedBatches: Bool
-    /// The own batch that waits for its decision, while too few others say that they hold it.
+    /// The oldest undecided batch of this member, while too few others say that they hold it.
     package let unsentBatch: LaneMark?
     package let decidedSlot: UInt64
     package let executed: Block
@@ -46,7 +46,7 @@ package struct CoreReport: Sendable {
     ) {
         let (state, peers, own) = (agreement.state, ground.peers, checkpoints.ownClaim?.claim)
         hasUndecidedBatches = ground.lanes[me].undecidedCount > 0
-        unsentBatch = ground.lanes[me].awaitedMark.flatMap { peers.hold($0, of: me) ? nil : $0 }
+        unsentBatch = ground.lanes[me].oldestUndecided.flatMap { peers.hold($0, of: me) ? nil : $0 }
         (view, leader, isRecovering, decidedSlot) = (
             state.view, agreement.leader, state.isRecovering, state.decided.slot
         )

@@ -54,7 +54,7 @@ package struct Status: Equatable, Sendable {
     package var checkpoint: SignedClaim?
     /// The hash of the state with which the sender was founded, until a snapshot is stable.
     package var founding: Hash?
-    /// These two serve the receiver's operator and its timeout. Safety does not rest on them.
+    /// These two serve the receiver's operator, and the first its timeout too. Safety does not rest on them.
     package var isRecovering: Bool = false
     package var wallClock: UInt64 = 0
     package var newestVersion: UInt64 = 0

@@ -177,6 +177,12 @@ struct MemberSetup: Sendable {
             return setup
         }
         let hasOtherTypes = stored.types != setup.terms.types
+        if hasOtherTypes, log.sharedTypes == settings.sharedTypes, stored.identity == terms.identity {
+            throw TriremeError(
+                .stateMachine,
+                "data directory \(directory.printable): it was made with other types of queries or replies, or with another joinToken, and has not voted yet: "
+                    + "start as you did then, or empty it and start with joins: true and the others' joinToken")
+        }
         let changed =
             stored.identity != terms.identity
             ? "other public keys"

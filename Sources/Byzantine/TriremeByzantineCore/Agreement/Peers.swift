@@ -75,12 +75,8 @@ struct Peers {
     /// Whether enough others for a quorum were heard since this member's start.
     var haveStarted: Bool { all.count { $0.status != nil } >= 2 * terms.faults }
 
-    /// How many of the others were heard since then, have their votes, and have nearly this member's clock.
-    func countVoters(since time: UInt64, wallClock: UInt64) -> Int {
-        others.count {
-            all[$0].status?.isRecovering == false && all[$0].heardAt >= time && !hasOtherClock($0, wallClock: wallClock)
-        }
-    }
+    /// How many of the others were heard since then, and have their votes. One whose clock seems wrong from here may still vote.
+    func countVoters(since time: UInt64) -> Int { all.count { $0.status?.isRecovering == false && $0.heardAt >= time } }
 
     /// Whether an honest member runs a release that votes for slow keys. Such members would depose every leader until one is decided.
     var includeEarlierRelease: Bool { all.count { $0.status?.hasVersion2 == false } > terms.faults }

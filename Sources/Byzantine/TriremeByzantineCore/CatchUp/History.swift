@@ -54,9 +54,10 @@ struct History {
             }
             used += weight
         }
-        while weight < bytes, hashes.count < Self.runSlots, messages.count < Self.runMessages,
-            let block = self[first &+ UInt64(hashes.count)]
-        {
+        while weight < bytes, hashes.count < Self.runSlots, let block = self[first &+ UInt64(hashes.count)] {
+            // Any two neighbouring messages carry more than one could.
+            let mostMessages = withBlocks ? 2 * block.weight / Self.messageBytes : 0
+            guard hashes.isEmpty || messages.count + mostMessages < Self.runMessages else { break }
             hashes.append(block.id.hash)
             weight += block.weight
             guard withBlocks else { continue }

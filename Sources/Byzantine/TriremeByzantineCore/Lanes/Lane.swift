@@ -15,6 +15,10 @@ struct Lane {
 
     var heldBytes: Int { (batches.values + rivals.map(\.batch)).reduce(0) { $0 + $1.weight } }
     var undecidedCount: Int { Int(tip.mark.distance(from: decided.mark) ?? 0) }
+    var oldestUndecided: LaneMark? {
+        let count = UInt64(undecidedCount)
+        return count > 0 ? LaneMark(generation: tip.mark.generation, sequence: tip.mark.sequence + 1 - count) : nil
+    }
 
     subscript(mark: LaneMark) -> Batch? { mark.generation == tip.mark.generation ? batches[mark.sequence] : nil }
 
