@@ -329,13 +329,25 @@ import TriremeByzantineSimulator
         defer { for member in members { member.stop() } }
         try await eventually { members[3].status.isReady }
         isCut.withLock { $0 = true }
+        try await eventually { members[3].status.stall?.contains("do not get what it sends") == true }
         let booking = Task { try await members[3].submit(.book(5)) }
-        let load = Task { while !Task.isCancelled { try await members[0].submit(.book(1)) } }
-        defer { load.cancel() }
-        try await eventually { firms.hasLogged("the others do not get its commands") && !members[3].status.isReady }
+        try await members[0].submit(.book(1))
+        try await eventually { firms.hasLogged("the others do not get what it sends") && !members[3].status.isReady }
         isCut.withLock { $0 = false }
         #expect(try await booking.value == 5)
         try await eventually { firms.hasLogged("is ready again") }
+    }
+
+    @Test func survivorsBesideALostDiskAndASilentMemberSayWhatToStart() async throws {
+        let firms = try Firms()
+        var members = try await firms.found(0..<2) + [firms.start(3, joins: true)]
+        defer { for member in members { member.stop() } }
+        try await eventually { firms.hasLogged("start the silent ones") && members[0].status.view > 5 }
+        let status = members[0].status.description
+        #expect(status.contains("start the silent ones") && status.contains("member 3 recovers from a lost disk"))
+        #expect(!firms.hasLogged("leads view 5"))
+        members.append(try await firms.start(2, format: true))
+        try await eventually { firms.hasLogged("leads view") && firms.hasLogged("is ready again") }
     }
 
     @Test func aMemberWhoseClockDiffersFromAllOthersSaysSo() async throws {
@@ -475,6 +487,7 @@ import TriremeByzantineSimulator
         #expect(try await old.submit(0) == 1)
         try await eventually { firms.hasLogged("member 3 holds version 2 of the service back") }
         try await eventually { upgraded[0].status.versionHolders == [3] }
+        #expect(!(0...2).contains { firms.hasLogged("member \($0) holds version") })
         #expect(upgraded[0].status.description.contains("holds version 2 back") && old.status.versionHolders == [])
         old.stop()
         #expect(await refusal { try await firms.start(3) }.contains("other types of the service"))

@@ -18,6 +18,7 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
         /// Of its batches that this member has executed since its start.
         public let executedBytes: UInt64
         /// Its commands among those that never reached the service, for example since they did not decode.
+        /// A command that its own `submit` refuses is never ordered, and does not count.
         public let refusedCommands: UInt64
         /// The last slot that it says it has decided.
         public let decidedSlot: UInt64
@@ -28,9 +29,14 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
         /// Datagrams on its link that did not decrypt or were replayed. Anybody on the network may have sent those.
         public internal(set) var droppedDatagrams: UInt64 = 0
         let hasOtherClock: Bool
+        let isRecovering: Bool
+        let hasBase: Bool
 
         fileprivate var standing: String {
-            isVoting ? "votes" : hasOtherClock ? "has another clock" : isBehind ? "is behind" : "does not vote"
+            if isVoting { return "votes" }
+            if isRecovering { return "recovers from a lost disk" }
+            if hasOtherClock { return "has another clock" }
+            return isBehind ? "is behind" : hasBase ? "does not vote" : "waits for a leader"
         }
     }
 
@@ -58,7 +64,7 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
     public private(set) var stableSlot: UInt64 = 0
     /// The version of the service that is in force.
     public private(set) var version: Int = 1
-    /// How long a batch may stay undecided now before it complains of the leader.
+    /// How long a batch may stay undecided now before it complains of the leader. It grows while no quorum answers.
     public private(set) var timeout: Duration = .zero
     /// Commands of all members, since its start.
     public private(set) var executedCommands: UInt64 = 0
@@ -66,7 +72,7 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
     public private(set) var fetchedSnapshots: UInt64 = 0
     /// How often its state has differed from the one that a quorum has signed, since its start.
     public private(set) var divergences: UInt64 = 0
-    /// What a member that starts without its directory passes as `joinToken`. It is the same at all members, and no secret.
+    /// What a member that starts without its directory passes as `joinToken`. It is the same at all members that are ready, and no secret.
     public internal(set) var joinToken: String = ""
     /// All members, this one too.
     public internal(set) var members: [Member] = []
@@ -99,7 +105,7 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
                 executedBytes: tallies[id].bytes, refusedCommands: tallies[id].refusedCommands,
                 decidedSlot: member.decidedSlot,
                 lie: member.lie.map(Self.sentence), invalidMessages: member.invalidMessages,
-                hasOtherClock: member.hasOtherClock)
+                hasOtherClock: member.hasOtherClock, isRecovering: member.isRecovering, hasBase: member.hasBase)
         }
         isReady =
             members.count(where: \.isVoting) >= setup.terms.quorum && !areBehind[id] && report.isStateSound
@@ -170,7 +176,7 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
                 each { UInt64($0.newestVersion) }),
             family("member_executed_bytes_total", "Bytes of the member's executed batches.", each(\.executedBytes)),
             family(
-                "member_refused_commands_total", "The member's commands that never reached the service.",
+                "member_refused_commands_total", "The member's ordered commands that never reached the service.",
                 each(\.refusedCommands)),
             family("member_lied", "1 once the member has provably lied.", each { $0.lie == nil ? 0 : 1 }),
             family(

@@ -34,6 +34,8 @@ package struct CoreReport: Sendable {
     /// Of the core's clock, which pauses while the member's thread does.
     package let now: UInt64
     package let timeout: UInt64
+    /// To a quorum. It grows while pings get no answer.
+    package let roundTrip: UInt64
     package let untimelySlot: UInt64
     package let divergences: UInt64
     package let fetchedSnapshots: UInt64
@@ -52,7 +54,8 @@ package struct CoreReport: Sendable {
         )
         (isFetchingSnapshot, isStateSound) = (checkpoints.isFetching, checkpoints.isStateSound)
         (executed, stableSlot) = (checkpoints.executed, checkpoints.stored.slot)
-        (now, timeout, untimelySlot) = (timer.now, timer.timeout, agreement.untimelySlot)
+        (now, timeout, roundTrip) = (timer.now, timer.timeout, timer.roundTrip)
+        untimelySlot = agreement.untimelySlot
         (divergences, fetchedSnapshots) = (checkpoints.divergences, checkpoints.fetchedSnapshots)
         members = (0..<terms.members).map { member in
             let isRecovering = member == me ? state.isRecovering : peers[member]?.isRecovering == true

@@ -6,6 +6,7 @@ struct StallWatch {
     private let terms: ClusterTerms
     private var executedSlot: UInt64 = 0
     private var since: UInt64?
+    /// Since when it hears a quorum, and has this oldest batch that the others lack, or none.
     private var unsent: (batch: LaneMark?, since: UInt64) = (nil, 0)
 
     /// - Parameter timeout: the configured one. The present one doubles again and again during a stall.
@@ -23,8 +24,12 @@ struct StallWatch {
         }
         if report.members.count(where: \.isHeard) < terms.quorum {
             return dropsDatagrams
-                ? "it hears no quorum, and drops the datagrams of others: compare clusterID, the public keys, the addresses, batchBytes, log and the service's types with theirs"
+                ? "it hears no quorum, and drops the datagrams of others: compare clusterID, the public keys, the addresses, batchBytes, log and the service's types with theirs, and pass joinToken if only queries differ"
                 : "it hears no quorum: check that the others run, and that their datagrams reach this host"
+        }
+        if report.members.count(where: { $0.isHeard && !$0.isRecovering }) < terms.quorum {
+            return
+                "too few members can vote while one recovers from a lost disk: start the silent ones on their own directories"
         }
         if report.members.count(where: { $0.hasOtherClock && $0.isHeard }) > terms.faults {
             return "its clock is more than a second from those of the others: correct the wrong clocks"
@@ -40,8 +45,10 @@ struct StallWatch {
         if hasWork { since = since ?? report.now }
         let hearsQuorum = report.members.count(where: \.isHeard) >= terms.quorum
         if unsent.batch != report.unsentBatch || !hearsQuorum { unsent = (report.unsentBatch, report.now) }
-        let isUnheard = unsent.batch != nil && report.now - unsent.since > limitMicroseconds
-        let unheard = "the others do not get its commands: check the firewalls and routes from this host to them"
+        let isUnheard =
+            (unsent.batch != nil || report.roundTrip > limitMicroseconds)
+            && report.now - unsent.since > limitMicroseconds
+        let unheard = "the others do not get what it sends: check the firewalls and routes from this host to them"
         guard let since, report.now - since > limitMicroseconds else { return isUnheard ? unheard : nil }
         return obstacle ?? cause(report) ?? (isUnheard && !isBehind ? unheard : Self.guess(report, isBehind: isBehind))
     }

@@ -17,6 +17,9 @@ struct StatusReporter {
     /// For each member that is not heard, when its link dropped the first and the last datagram of a series.
     private var drops: [Int: (first: UInt64, last: UInt64)] = [:]
     private var hasWarnedOfStall: Bool = false
+    /// Since when each trouble has lasted, by the core's clock. Those of a start or an upgrade pass by themselves.
+    private var troubles: [String: UInt64] = [:]
+    private var loggedView: UInt64 = 0
     private var untimelySlot: UInt64 = 0
     private var dueAt: UInt64 = 0
     private var quietUntil: [String: UInt64] = [:]
@@ -48,7 +51,12 @@ struct StatusReporter {
         status.isReady = status.isReady && status.stall == nil
         shared.publish(status, now: now)
         logChanges(to: status)
-        if let stall = status.stall {
+        let formerTroubles = exchange(&troubles, with: [:])
+        func lasts(_ trouble: String) -> Bool {
+            troubles[trouble] = formerTroubles[trouble] ?? report.now
+            return report.now - (troubles[trouble] ?? report.now) > stalls.limitMicroseconds
+        }
+        if let stall = status.stall ?? status.obstacle.flatMap({ !status.isReady && lasts($0) ? $0 : nil }) {
             if warnRarely(stall, "this member is not ready, since \(stall)") { hasWarnedOfStall = true }
         } else if status.isReady, exchange(&hasWarnedOfStall, with: false) {
             shared.log(.notice, "this member is ready again")
@@ -72,10 +80,10 @@ struct StatusReporter {
             )
         }
         if status.members.count(where: { $0.newestVersion > status.version }) >= shared.setup.terms.quorum {
-            for id in status.versionHolders {
+            for id in status.versionHolders where lasts("version \(id)") {
                 warnRarely(
                     "version \(id)",
-                    "member \(id) holds version \(status.version + 1) of the service back, which a quorum has: start it with that version, or found a new cluster without it"
+                    "member \(id) holds version \(status.version + 1) of the service back, which a quorum has: start it with that version; only if it never will, found a new cluster without it"
                 )
             }
         }
@@ -95,7 +103,10 @@ struct StatusReporter {
     }
 
     private mutating func logChanges(to status: ByzantineStatus) {
-        if status.view != last.view { shared.log(.notice, "member \(status.leader) leads view \(status.view)") }
+        // Without a quorum, each timeout brings another view.
+        if status.obstacle == nil, exchange(&loggedView, with: status.view) != status.view {
+            shared.log(.notice, "member \(status.leader) leads view \(status.view)")
+        }
         if status.isRecovering != last.isRecovering {
             shared.log(
                 status.isRecovering ? .warning : .notice,
@@ -127,7 +138,7 @@ struct StatusReporter {
             if keepsDropping(member, formerCount: former?.droppedDatagrams ?? 0) {
                 warnRarely(
                     "dropped \(member.id)",
-                    "member \(member.id) is not heard, and datagrams on its link are dropped: compare clusterID, the public keys, the addresses, batchBytes, log and the service's types with its own; if only queries, replies or names of types have changed, start the new member with joinToken"
+                    "member \(member.id) is not heard, and datagrams on its link are dropped: compare clusterID, the public keys, the addresses, batchBytes, log and the service's types with its own; if only queries, replies or names of types have changed, start the new member in an empty directory, with joins: true and the joinToken of a member that is ready"
                 )
             } else if former?.isHeard == true, !member.isHeard {
                 warnRarely("silent \(member.id)", "member \(member.id) is silent")
