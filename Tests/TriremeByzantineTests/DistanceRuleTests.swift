@@ -24,12 +24,14 @@ import TriremeByzantineCore
         #expect(scene.core.report.decidedSlot == 100 && scene.askedForBlocks.isEmpty)
     }
 
-    @Test(arguments: [1, 7]) func aRunFitsIntoItsLink(batchesInABlock: Int) {
+    @Test(arguments: [(1, 31), (10, 40), (15, 30)]) func aRunFillsItsLinkAndFitsIntoIt(
+        batchesInABlock: Int, messages: Int
+    ) {
         var terms = Scene.terms
         (terms.batchBytes, terms.snapshotIntervalBytes) = (31_000, 1 << 24)
         let scene = Scene(terms: terms)
         var (block, last) = (scene.root, Batch?.none)
-        for number in 1...56 {
+        for number in 1...60 {
             let batch = scene.batch(of: 1, after: last?.position, Array(repeating: 0, count: 31_000))
             last = batch
             scene.receive(.batch(batch.signed), from: 1)
@@ -39,8 +41,8 @@ import TriremeByzantineCore
         }
         scene.step(milliseconds: 200)
         scene.receive(.fetchHistory(from: 1, bytes: 2_000_000, withBlocks: true), from: 2)
-        #expect(scene.core.report.decidedSlot == 56 / batchesInABlock)
-        #expect((28...31).contains(scene.sent.count { if case .history = $0 { true } else { false } }))
+        #expect(scene.core.report.decidedSlot == 60 / batchesInABlock)
+        #expect(scene.sent.count { if case .history = $0 { true } else { false } } == messages)
     }
 
     @Test func aRunWithAFalseSignatureIsInvalid() {
@@ -119,7 +121,14 @@ import TriremeByzantineCore
         let raised = scene.core.report.timeout
         if waits { scene.receive(.batch(scene.batch(of: 1).signed), from: 1) }
         scene.step(milliseconds: 2_600)
-        #expect(raised > 9_000_000 && scene.core.report.timeout == (waits ? raised : 150_000))
+        #expect(raised > 9_000_000 && scene.core.report.timeout == (waits ? raised : 1_200_000))
+        guard !waits else { return }
+        let batch = scene.batch(of: 1)
+        scene.receive(.batch(batch.signed), from: 1)
+        scene.step(milliseconds: 10)
+        scene.report(scene.block(after: scene.root, batch), batch, by: [0, 1])
+        scene.step(milliseconds: 2_600)
+        #expect(scene.core.report.timeout <= 600_000)
     }
 
     @Test(arguments: [([0, 0, 0], 8), ([3, 0, 0], 6), ([20, 0, 0], 4), ([9, 9, 0], 8), ([40, 0, 0], 8)])

@@ -45,8 +45,10 @@ struct ViewTimer {
     mutating func note(longestWait: UInt64) {
         period.longestWait = max(period.longestWait, longestWait)
         guard case let length = now - period.since, length > Self.calmTimeouts * firstTimeout else { return }
+        // An idle period does not show that the disks have become quick.
+        let least: UInt64 = period.longestWait > 0 ? 1 : 8
         // A wait that is long beside the period may have been cut short by its end.
-        while factor > 1, 4 * period.longestWait < min(factor * firstTimeout, length) { factor /= 2 }
+        while factor > least, 4 * period.longestWait < min(factor * firstTimeout, length) { factor /= 2 }
         period = (0, now)
     }
 

@@ -7,6 +7,8 @@ struct History {
     private static let messageBytes: Int = 60_000
     /// A link holds 48 large messages, and drops further ones.
     private static let runMessages: Int = 30
+    /// A run's last block may take it beyond that, up to nearly all that a link holds.
+    private static let linkMessages: Int = 44
 
     /// Consecutive slots.
     private(set) var blocks: [HeldBlock] = []
@@ -54,10 +56,12 @@ struct History {
             }
             used += weight
         }
-        while weight < bytes, hashes.count < Self.runSlots, let block = self[first &+ UInt64(hashes.count)] {
+        while weight < bytes, hashes.count < Self.runSlots, messages.count < Self.runMessages,
+            let block = self[first &+ UInt64(hashes.count)]
+        {
             // Any two neighbouring messages carry more than one could.
-            let mostMessages = withBlocks ? 2 * block.weight / Self.messageBytes : 0
-            guard hashes.isEmpty || messages.count + mostMessages < Self.runMessages else { break }
+            let mostMessages = withBlocks ? min(2 * block.weight / Self.messageBytes, block.batches.count) + 1 : 0
+            guard hashes.isEmpty || messages.count + mostMessages < Self.linkMessages else { break }
             hashes.append(block.id.hash)
             weight += block.weight
             guard withBlocks else { continue }
