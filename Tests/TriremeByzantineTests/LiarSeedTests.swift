@@ -3,6 +3,10 @@ import Testing
 import TriremeByzantineSimulator
 
 @Suite struct LiarSeedTests {
+    @Test func aDonorThatSendsNoStatusesDoesNotFillASlowLink() {
+        #expect(ByzantineRun(ByzantineScenario(seed: 62_198)).violation == nil)
+    }
+
     @Test func seedsWithLiarsEndWell() {
         var counts = ByzantineRun.Counts()
         // In 8,351 a member without room withheld its vote on the base. In 39,821 one told of a prepare whose block it had dropped.

@@ -71,6 +71,8 @@ struct SnapshotFetch {
             }
             if waited >= (isCounted && count < Self.piecesAtOnce ? timeout / 2 : timeout) { changeDonor() }
         }
+        // One that was never heard would be asked for all pieces, like an earlier release. Those would fill a slow link with copies.
+        while peers[donors[0]] == nil, donors.contains(where: { peers[$0] != nil }) { changeDonor() }
         let isFew = count < Self.piecesAtOnce && peers[donors[0]]?.hasVersion2 == true
         (askedAt, askedUpTo) = (now, index + (isFew ? count : Self.piecesAtOnce))
         let root = checkpoint.root
