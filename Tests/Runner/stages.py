@@ -79,8 +79,10 @@ REGULAR: list[Stage] = [
     # The tests of shard hosts run one at a time, and mostly wait.
     Stage("shard-changes", f"{SUITES} --filter {HOSTS}/Changes/", Load.WAITS, ("build-suites",), "suites"),
     Stage("shard-hosts", f"{SUITES} --filter {HOSTS} --skip {HOSTS}/Changes/", Load.WAITS, ("build-suites",), "suites"),
+    # It blocks its thread for up to a minute, and the tasks of other tests with it.
+    Stage("fault-sites", f"{SUITES} --filter FaultTests/everySite", Load.WAITS, ("build-suites",), "suites"),
     # All tests of a process share a few threads. Beside anything that computes, their tasks would wait until their timeouts.
-    Stage("replicas", rf"{FEW_AT_ONCE} {SUITES} --filter '^TriremeTests\.' --skip {HOSTS}", Load.ALONE, ("build-suites",), "suites"),
+    Stage("replicas", rf"{FEW_AT_ONCE} {SUITES} --filter '^TriremeTests\.' --skip '{HOSTS}|FaultTests/everySite'", Load.ALONE, ("build-suites",), "suites"),
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{ENGINE_PARTS}|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
     *scripts("chaos network switch daemons faults strangers sites cards", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "

@@ -64,7 +64,8 @@ import Trireme
             do {
                 _ = try await Replica(configuration, id: 2, dataDirectory: directory, stateMachine: Ledger())
             } catch {
-                Issue.record("the next one does not start: \(error)")
+                // The others may refuse it before its start has returned.
+                #expect("\(error)".contains("was replaced"), "the next one does not start: \(error)")
             }
             told.yield(error)
             told.finish()

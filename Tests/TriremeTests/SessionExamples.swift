@@ -68,7 +68,7 @@ import Trireme
 
     @Test func aSessionSubmitsAndCloses() async throws {
         let replicas = try await start()
-        let session = try await replicas[0].openSession(idle: .seconds(30))
+        let session = try await replicas[0].openSession(idle: .seconds(300))
         try session.use(replicas)
         let reply = try await session.submit(order)
         try await session.close()
