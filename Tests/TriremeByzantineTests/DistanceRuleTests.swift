@@ -115,6 +115,17 @@ import TriremeByzantineCore
         #expect(scene.core.report.unsentBatch == nil)
     }
 
+    /// The first period without a change of view ends after 2.4 s.
+    @Test(arguments: [false, true]) func aWaitThatHasJustBegunKeepsTheTimeout(waits: Bool) {
+        let scene = Scene()
+        changeViews(scene)
+        let raised = scene.core.report.timeout
+        scene.step(milliseconds: 2_300)
+        if waits { scene.receive(.batch(scene.batch(of: 1).signed), from: 1) }
+        scene.step(milliseconds: 100)
+        #expect(raised > 9_000_000 && scene.core.report.timeout == (waits ? raised : 1_200_000))
+    }
+
     @Test(arguments: [false, true]) func theTimeoutFallsBackWithinSecondsUnlessABatchWaits(waits: Bool) {
         let scene = Scene()
         changeViews(scene)

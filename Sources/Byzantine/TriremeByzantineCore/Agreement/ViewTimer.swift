@@ -45,9 +45,11 @@ struct ViewTimer {
     mutating func note(longestWait: UInt64) {
         period.longestWait = max(period.longestWait, longestWait)
         guard case let length = now - period.since, length > Self.calmTimeouts * firstTimeout else { return }
+        // A wait that still grows does not show how long decisions take.
+        guard longestWait == 0 || longestWait < period.longestWait else { return }
         // An idle period does not show that the disks have become quick.
         let least: UInt64 = period.longestWait > 0 ? 1 : 8
-        // A wait that is long beside the period may have been cut short by its end.
+        // A period that is short beside its longest wait has seen too few decisions.
         while factor > least, 4 * period.longestWait < min(factor * firstTimeout, length) { factor /= 2 }
         period = (0, now)
     }
