@@ -40,6 +40,15 @@ import TriremeClient
         #expect(limit.count == .max)
     }
 
+    @Test mutating func refusalsOfAStuckReplicaLeaveTheLeast() {
+        now = 9_000_000_000
+        limit.begin(inFlight: 5_000, now: now)
+        limit.noteStuck(now: now)
+        #expect(limit.count == FlightLimit.least && limit.neededNanoseconds == 0)
+        round(of: limit.count, takes: 1)
+        #expect(limit.count == 2 * FlightLimit.least)
+    }
+
     @Test mutating func outcomesThatCameTogetherCountTogether() {
         limit.begin(inFlight: 100, now: 0)
         limit.note(outcomes: 1, at: nil)

@@ -27,9 +27,14 @@ private struct Sluggish: StateMachine {
 }
 
 @Suite(.timeLimit(.minutes(2))) struct OverloadTests {
-    private func start(refuseAfter milliseconds: Int = 100) async throws -> (TestCluster, Replica) {
+    private func start(refuseAfter milliseconds: Int = 100, execution: Configuration.Execution = .automatic)
+        async throws -> (
+            TestCluster, Replica
+        )
+    {
         let cluster: TestCluster = TestCluster(members: 1, durability: .memory)
         cluster.configuration.refuseAfterMilliseconds = milliseconds
+        cluster.configuration.execution = execution
         try await cluster.start(0, format: true, Sluggish())
         let replica: Replica = try #require(cluster.replicas[0])
         cluster.listeners[0] = try replica.listen(on: "127.0.0.1:0")
@@ -76,9 +81,12 @@ private struct Sluggish: StateMachine {
         #expect(submit(1_000) == room)
     }
 
-    @Test(arguments: ["command", "group", "read"])
-    func aTaskIsRefusedIfItsReplyWouldBeLate(kind: String) async throws {
-        let (cluster, replica) = try await start()
+    /// On a thread of its own, the state machine seems stuck with the first 500 reads.
+    @Test(
+        arguments: [("command", .automatic), ("group", .automatic), ("read", .fused), ("read", .split)]
+            as [(String, Configuration.Execution)])
+    func aTaskIsRefusedIfItsReplyWouldBeLate(kind: String, execution: Configuration.Execution) async throws {
+        let (cluster, replica) = try await start(execution: execution)
         let error: TriremeError? = await flood(tasks: 500) { task in
             let timeout: Duration = .milliseconds(100 + task / 2)
             switch kind {

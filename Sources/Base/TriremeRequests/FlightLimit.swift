@@ -47,6 +47,13 @@ package struct FlightLimit: Sendable {
         (round, isTiming, beginsAt) = ((now, inFlight, 0), true, .max)
     }
 
+    /// Ends the round: the replica has refused requests, since its state machine took too long with some. Such refusals come at once, so
+    /// their time must not raise the limit.
+    package mutating func noteStuck(now: UInt64) {
+        precondition(isTiming, "a refusal was counted outside of a round")
+        (count, endedAt, isTiming, beginsAt) = (Self.least, now, false, Self.least)
+    }
+
     /// - Parameter time: when the outcomes came; `nil` if the client has not taken all that came.
     package mutating func note(outcomes: Int, at time: UInt64?) {
         precondition(isTiming && outcomes >= 0, "outcomes were counted outside of a round")

@@ -6,6 +6,8 @@ import TriremeRequests
 struct FlightTimer {
     /// The client writes the first number that is not timed here. The reactor writes the time into the next word.
     private let words: UnsafeMutablePointer<UInt64>
+    /// Stands in place of the time.
+    private static var stuck: UInt64 { .max }
 
     init(at memory: UnsafeMutableRawPointer) { words = memory.assumingMemoryBound(to: UInt64.self) }
 
@@ -13,6 +15,9 @@ struct FlightTimer {
     @inline(__always) func noteAnswered(from number: UInt64, now: @autoclosure () -> UInt64) {
         if number < trm_load_relaxed_u64(words) { trm_store_relaxed_u64(words + 1, now()) }
     }
+
+    /// The same before it refuses them because the state machine is stuck. A client causes that if it sends more reads than fit into the time.
+    func noteStuck(from number: UInt64) { noteAnswered(from: number, now: Self.stuck) }
 
     // MARK: The client's thread
 
@@ -22,12 +27,18 @@ struct FlightTimer {
     /// - Parameter nextNumber: `nil` for a client that takes its outcomes at once.
     @inline(never) func begin(_ limit: inout FlightLimit, inFlight: Int, nextNumber: UInt64?) {
         limit.begin(inFlight: inFlight, now: trm_monotonic_nanoseconds())
+        if trm_load_relaxed_u64(words + 1) == Self.stuck { trm_store_relaxed_u64(words + 1, 0) }
         trm_store_relaxed_u64(words, limit.count == .max ? nextNumber ?? .max : .max)
     }
 
     func note(outcomes: Int, tookAll: Bool, in limit: inout FlightLimit, inFlight: Int) {
         guard limit.isTiming else { return }
-        limit.note(outcomes: outcomes, at: tookAll ? trm_load_relaxed_u64(words + 1) : nil)
+        let time: UInt64? = tookAll ? trm_load_relaxed_u64(words + 1) : nil
+        if time == Self.stuck {
+            limit.noteStuck(now: trm_monotonic_nanoseconds())
+        } else {
+            limit.note(outcomes: outcomes, at: time)
+        }
         guard !limit.isTiming else { return }
         trm_store_relaxed_u64(words, 0)
         // Beyond the limit, no submission begins the next round.
