@@ -54,7 +54,7 @@ refused() { # refused WHAT WANTED-TEXT
     [ "$(content)" = "$before" ] || die "$1 was refused, and the data has changed"
 }
 CLUSTER=00000000000000000000000000000001 file refused "$LOG"
-refused "another clusterID" "belongs to cluster"
+refused "another clusterID" "belongs to cluster [0-9a-f]\{32\}, .* not to cluster 00000000000000000000000000000001,"
 file refused ', "log": {"segmentMebibytes": 8, "segments": 16}'
 refused "another size of segments" "log.segmentMebibytes"
 file refused "$LOG"', "quorums": [3, 2, 3]'

@@ -90,11 +90,7 @@ extension Log where Device: ~Copyable {
 
 extension Superblock {
     func check(_ wanted: LogIdentity, _ wantedGeometry: LogGeometry) throws(StorageError) {
-        func text(_ i: LogIdentity) -> String {
-            let high = String(i.clusterHigh, radix: 16)
-            let low = String(i.clusterLow, radix: 16)
-            return "cluster \(high):\(low), replica \(i.replica), group \(i.group)"
-        }
+        func text(_ i: LogIdentity) -> String { "cluster \(i.cluster), replica \(i.replica), group \(i.group)" }
         guard identity.matches(wanted) else {
             throw StorageError(
                 .foreign,
