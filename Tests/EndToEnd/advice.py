@@ -527,6 +527,11 @@ def snapshot_lacks(cluster: Cluster) -> None:
     cluster.start(*cluster.members)
     restored = dict(cluster.written)
     cluster.check()
+    # The others will number their batches from 1 again. Member 0 would stop with another message if it found one of those
+    # numbers in its log, after its snapshot. A backup takes a snapshot.
+    executed = cluster.counter(0, "executedSlot")
+    cluster.run("backup own --data 0")
+    assert cluster.counter(0, "snapshotSlot") >= executed
     cluster.stop(*cluster.members)
     cluster.empty(*others)
     cluster.start(*others, flag="--format")
