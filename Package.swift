@@ -415,7 +415,8 @@ if Context.environment["TRIREME_RACES"] != nil {
         }
     }
     let slowPaths = ["9_lockSlowyys6UInt32VF", "11_unlockSlowyyF"].map { "$s15Synchronization12_MutexHandleV" + $0 }
-    let wrapped = slowPaths + ["swift_release", "swift_release_n", "swift_isUniquelyReferenced_nonNull_native"]
+    let references = ["swift_release", "swift_release_n", "swift_isUniquelyReferenced_nonNull_native"]
+    let wrapped = slowPaths + references + ["swift_continuation_await"]
     package.targets.append(
         .target(
             name: "CMutexRaces", path: "Tests/CMutexRaces",
