@@ -62,7 +62,7 @@ for i in 0 1 2; do eventually 60 ready "$i" || die "the older cluster does not s
 BASE=$(level)
 BASE=${BASE:-1}
 # An operator installs the new command first, and makes a backup before the upgrade.
-says 'has the state at slot' "$TRIREME" backup "$WORK/older.backup" --data "$DIR/0"
+(cd "$WORK" && says 'has the state at slot' "$TRIREME" backup older.backup --data "$DIR/0")
 file held "$LOG, \"level\": $BASE"
 coproc WRITES { "$CLIENT" --rate "$RATE" "$BASE_PORT" $((BASE_PORT + 1)) $((BASE_PORT + 2)); }
 sleep 6

@@ -41,8 +41,10 @@ def report(stages: list[Stage], logs: Path, allows_skips: bool, passes: Passes |
             name, outcome = result.stage.name, result.outcome
             verdict = "FAILED" if outcome.failed else "ok" if outcome.passed else "skipped"
             print(f"{verdict:8}{result.seconds:5.0f} s  {name:18}{result.cpu_seconds:5.0f} s of CPU", flush=True)
-            if passes:
+            if passes and passes.is_recording:
                 passes.note(result.stage, outcome)
+                if not passes.is_recording:
+                    print("the tree has changed, so a later run cannot leave out the stages from here on: git status names the files", flush=True)
             if outcome.failed:
                 failed.append(name)
                 print(*(f"    {line}" for line in [*excerpt(result.output), f"all of it is in {logs}/{name}.log"]), sep="\n", flush=True)

@@ -26,6 +26,10 @@ class Passes:
         if self._commit and file.exists():
             self._checks = json.loads(file.read_text()).get(self._commit, {})
 
+    @property
+    def is_recording(self) -> bool:
+        return self._commit is not None
+
     def split(self, stages: list[Stage]) -> tuple[dict[str, int], list[Stage]]:
         """The stages that are done, each with its count of checks, and those to run. A build runs again for whatever needs it."""
         needed: set[str] = set()

@@ -38,8 +38,9 @@ class RunnerTests(unittest.TestCase):
                 commands = {"build": "true", "good": "true", "skips": "echo 'SKIPPED: a: b'", "last": last}
                 stages = [Stage(name, f"echo {name} >>{logs}/started; {command}", Load.ALONE, ("build",) * (name == "last")) for name, command in commands.items()]
                 (logs / "started").write_text("")
-                with contextlib.redirect_stdout(io.StringIO()):
+                with contextlib.redirect_stdout(io.StringIO()) as output:
                     self.assertEqual(report(stages, logs, True, Passes(logs / "passes.json", tree), resumes=True), int(last == "false"))
+                self.assertEqual("the tree has changed" in output.getvalue(), last.startswith("touch"))
                 return " ".join((logs / "started").read_text().split())
 
             subprocess.run(["git", "init", "-q", tree], check=True)
