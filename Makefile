@@ -112,8 +112,10 @@ race-test: race-build
 	$(if $(FILTER),,$(UNDER_THREAD) --filter '$(APART)')
 # In parts, since a test's time limit also runs while it waits for its turn. Behind tests that compute, it waits again at each await.
 MODELS := ^Trireme(Core|Explorer|Simulator)Tests\.
+# The sweeps repeat the same code with more seeds, which takes the sanitizer many times as long.
+SWEEPS = $(shell cd Tests/Runner && python3 -B -c 'import stages; print(stages.SWEEPS)')
 UNDER_ADDRESS = $(FEW_AT_ONCE) ASAN_OPTIONS=allocator_may_return_null=1:detect_leaks=0:suppressions=Tests/address-sanitizer.txt TRIREME_CORE_SEEDS=50 \
-  .build_address/release/triremePackageTests.xctest --testing-library swift-testing $(if $(FILTER),,--skip 'everyAllocationIsCounted|everySite|StateTests|ExplorerTests|SeedsEndWell|seedsThatOnceFailed')
+  .build_address/release/triremePackageTests.xctest --testing-library swift-testing $(if $(FILTER),,--skip 'everyAllocationIsCounted|everySite|StateTests|ExplorerTests|$(SWEEPS)|seedsThatOnceFailed')
 memory-build: test-setup
 	Tools/build "the suites" --product triremePackageTests --sanitize address --scratch-path .build_address
 memory-test: memory-build
