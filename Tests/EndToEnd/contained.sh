@@ -14,7 +14,6 @@ gcc -std=gnu11 -Wall -Werror -I "$ROOT/Sources/Bindings/CTriremeAPI/include" "$R
 ADDRESSES=127.0.0.1:$BASE_PORT,127.0.0.1:$((BASE_PORT + 1)),127.0.0.1:$((BASE_PORT + 2))
 
 serve() { launch "$1" "$WORK/replica-$1.log" ./service serve "$DIR/cluster.json" "$1" "$DIR/$1" "127.0.0.1:$((BASE_PORT + $1))" "$2"; }
-has_ended() { ! kill -0 "${PIDS[$1]}" 2>/dev/null; }
 ended() { for i in 0 1 2; do if has_ended "$i"; then echo "$i"; fi; done; }
 any_has_ended() { [ -n "$(ended)" ]; }
 all_ready() { for i in 0 1 2; do eventually 60 ready "$i" || die "replica $i is not ready"; done; }

@@ -42,7 +42,6 @@ abandon() {
 }
 # back_up NAME HOST: a shard or a replica may go while it is copied, and then the backup fails.
 back_up() { soon 'has all' "$TRIREME" backup "$1" --at "$(admin "$2")" "${LOGIN[@]}"; }
-has_ended() { ! kill -0 "${PIDS[$1]}" 2>/dev/null; }
 
 for host in 0 1 2; do start $host cluster --format; done
 soon 'hosts 0, 1, 2 keep it' "$TRIREME" host list --data 1

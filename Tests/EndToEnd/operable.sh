@@ -74,7 +74,7 @@ in_c() {
     soon 'go on without' "$TRIREME" member ok-to-stop 2 --data c-0
     # The replica ends while the command waits for its answer.
     soon 'was removed' "$TRIREME" member remove 2 --data c-2 --force
-    ! wait "${PIDS[2]}" || die "operable: a removed member ends as if all were well"
+    ends_with_error 2 || die "operable: a removed member does not end with an error"
     [ ! -e c-2/control ] || die "operable: a replica has left its socket behind"
     says 'Member 2' "$TRIREME" member add --address 127.0.0.1 --at "$(at 0)" "${ALICE[@]}" --force
     grep -q 'Start your service' said.log && ! grep -q 'trireme serve' said.log || die "operable: member add says $(cat said.log)"

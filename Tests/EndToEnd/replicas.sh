@@ -39,6 +39,8 @@ start() {
     launch "$1" "$WORK/replica-${DATA:-$1}.log" "$TRIREME" serve --config "$DIR/$2.json" --replica "$1" --data "$DIR/${DATA:-$1}" "${@:3}"
 }
 stop() { kill -TERM "${PIDS[$1]}" && wait "${PIDS[$1]}" || die "replica or host $1 did not end in order"; }
+has_ended() { ! kill -0 "${PIDS[$1]}" 2>/dev/null; }
+ends_with_error() { eventually 60 has_ended "$1" && ! wait "${PIDS[$1]}"; }
 kill_it() {
     kill -KILL "${PIDS[$1]}"
     wait "${PIDS[$1]}" 2>/dev/null || true

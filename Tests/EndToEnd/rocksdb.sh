@@ -37,13 +37,15 @@ says "is whole" "$TRIREME" backup verify backup2 --key keys --pool pool
 refuses "keeps its files in a pool" "$TRIREME" backup verify backup2 --key keys
 say "a second encrypted backup adds only the new table to its pool"
 
-# The store finds the damage when it reads the value.
+# The store finds the damage when it reads the value. The engine checks a random file as it starts, and the next one hours later.
+# So the damage comes after a start, or the engine might heal it first.
 stop 1
+start old 1
+says new ask 1 "put started yes"
 for table in $(tables old/1/state/files); do printf damage | dd of="$table" bs=1 seek=20000 conv=notrunc status=none; done
 refuses "does not match its checksum" "$TRIREME" log verify old/1
-start old 1
 says replaced ask 0 "put key1 short"
-! wait "${PIDS[1]}" && grep -q 'the state machine has failed: Corruption' 1.log || die "rocksdb: the member with a damaged table has not ended"
+ends_with_error 1 && grep -q 'the state machine has failed: Corruption' 1.log || die "rocksdb: the member with a damaged table has not ended"
 start old 1
 eventually 60 test ! -e old/1/state/damaged || die "rocksdb: member 1 has not been healed"
 says short ask 1 "get key1"

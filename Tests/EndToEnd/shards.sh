@@ -122,7 +122,7 @@ mv next.json old.json
 says '^shard 2 is' "$TRIREME" member start --shard 2 --join --data old-0
 soon 'value 2' resp 0 2 get a
 soon 'was removed' "$TRIREME" member remove 2 --shard 2 --data old-1 --force
-! wait "${PIDS[3]}" || die "a host without a running shard ends as if all were well"
+ends_with_error 3 || die "a host without a running shard does not end with an error"
 says 'no shard runs' cat host-3.log
 says 'Member 3 of shard 0 is host 4' "$TRIREME" member add --address 127.0.0.5 --role learner --shard 0 --data old-1 --force
 # The new host gets disks like those of the host that it asks, whichever host has noted it in the directory.
