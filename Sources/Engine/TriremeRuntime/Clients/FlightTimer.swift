@@ -6,7 +6,7 @@ import TriremeRequests
 struct FlightTimer {
     /// The client writes the first number that is not timed here. The reactor writes the time into the next word.
     private let words: UnsafeMutablePointer<UInt64>
-    /// Stands in place of the time.
+    /// The reactor writes this instead of a time when it refuses requests because the state machine is stuck.
     private static var stuck: UInt64 { .max }
 
     init(at memory: UnsafeMutableRawPointer) { words = memory.assumingMemoryBound(to: UInt64.self) }
@@ -16,7 +16,7 @@ struct FlightTimer {
         if number < trm_load_relaxed_u64(words) { trm_store_relaxed_u64(words + 1, now()) }
     }
 
-    /// The same before it refuses them because the state machine is stuck. A client causes that if it sends more reads than fit into the time.
+    /// The reactor calls this before such a refusal. A client causes one with more reads than fit into `refuseAfterMilliseconds`.
     func noteStuck(from number: UInt64) { noteAnswered(from: number, now: Self.stuck) }
 
     // MARK: The client's thread
