@@ -145,11 +145,9 @@ package final class HostNetwork: Sendable {
         own?(bytes) { [self] answer in state.withLock { $0.questions.removeValue(forKey: id) }?.settle(answer) }
     }
     func ask(_ host: Int, _ topic: Topic, _ bytes: [UInt8], timeout: Duration) async -> [UInt8]? {
-        let answer: [UInt8]? = await withCheckedContinuation { caller in
+        await withCheckedContinuation { caller in
             ask(host, topic, bytes, timeout: timeout) { caller.resume(returning: $0) }
         }
-        // The thread sanitizer does not see the hand-over to a task that is resumed before it has suspended. It sees this lock.
-        return state.withLock { _ in answer }
     }
 
     /// Sends a message once, and expects no answer. This host's own answerer gets it at once.
