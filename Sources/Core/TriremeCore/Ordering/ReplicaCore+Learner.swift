@@ -192,8 +192,9 @@ extension ReplicaCore {
     }
 
     func conflict(_ slot: UInt64, lane: Int) -> Sentence {
-        "slot \(slot) covers a batch of replica \(lane) whose content differs from the copy in this replica's log: two processes "
-            + "ran as replica \(lane); stop both, and go on without that member"
+        "slot \(slot) covers a batch of replica \(lane) whose content differs from the copy in this replica's log: either "
+            + "two processes ran as replica \(lane) (stop both, and go on without that member), or members were formatted with the "
+            + "clusterID of an earlier cluster (give the new cluster an ID of its own)"
     }
 
     /// Notes in the log, lazily, that slots are decided, with the entries where this replica's votes differ
