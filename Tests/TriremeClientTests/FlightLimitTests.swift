@@ -49,6 +49,12 @@ import TriremeClient
         #expect(limit.count == 2 * FlightLimit.least)
     }
 
+    @Test func refusalsOfAStuckReplicaSetNoLimitWithoutATarget() {
+        var unlimited: FlightLimit = FlightLimit(targetNanoseconds: 0)
+        unlimited.noteStuck(now: 1)
+        #expect(unlimited.count == .max && unlimited.beginsAt == .max)
+    }
+
     @Test mutating func outcomesThatCameTogetherCountTogether() {
         limit.begin(inFlight: 100, now: 0)
         limit.note(outcomes: 1, at: nil)

@@ -81,6 +81,46 @@ private struct Sluggish: StateMachine {
         #expect(submit(1_000) == room)
     }
 
+    /// What happens between the refusals of a stuck replica and the moment when the client has taken them all.
+    enum Meanwhile: CaseIterable { case nothing, anAnswerComes, theClientTakesSome, noRoundIsOpen }
+
+    @Test(arguments: Meanwhile.allCases)
+    func aThreadHasTheLeastRoomAfterReadsWereRefusedAsStuck(meanwhile: Meanwhile) throws {
+        let reactor: HandReactor = HandReactor(clock: { monotonicNanoseconds() })
+        let gateway: ClientGateway = reactor.gateway
+        gateway.overload = Overload(refuseAfterNanoseconds: 3_600_000_000_000)
+        var client: PortClient = PortClient(port: try #require(gateway.makePort(capacity: 400)), capacity: 400)
+        defer { client.leave() }
+        let nothing: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
+        func read(_ count: Int) -> Int {
+            (0..<count).count { _ in client.read(nothing, mode: .linearizable, tag: 0) == nil }
+        }
+        func numbers(_ range: Range<UInt64>) -> Range<UInt64> {
+            (1 << 63 + range.lowerBound)..<(1 << 63 + range.upperBound)
+        }
+        reactor.turn()
+        let queue: ReadQueue = client.port.reads
+        #expect(read(100) == 100)
+        switch meanwhile {
+        case .nothing: gateway.refuse(queue, numbers(0..<100), .unread(.stuck))
+        case .anAnswerComes:
+            gateway.refuse(queue, numbers(0..<99), .unread(.stuck))
+            gateway.answer(queue, numbers(99..<100), replies: nothing, at: OrderPosition(slot: 1, index: 0))
+        case .theClientTakesSome:
+            gateway.refuse(queue, numbers(0..<100), .unread(.stuck))
+            client.collect(limit: 92) { _, _ in }
+            #expect(read(1) == 0)
+        case .noRoundIsOpen:
+            // The round began with the first 8 reads.
+            gateway.answer(queue, numbers(0..<10), replies: nothing, at: OrderPosition(slot: 1, index: 0))
+            client.collect { _, _ in }
+            gateway.refuse(queue, numbers(10..<100), .unread(.stuck))
+        }
+        client.collect { _, _ in }
+        #expect(client.outstanding == 0)
+        #expect(read(100) == 8)
+    }
+
     /// On a thread of its own, the state machine seems stuck with the first 500 reads.
     @Test(
         arguments: [("command", .automatic), ("group", .automatic), ("read", .fused), ("read", .split)]

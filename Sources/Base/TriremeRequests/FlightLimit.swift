@@ -47,10 +47,10 @@ package struct FlightLimit: Sendable {
         (round, isTiming, beginsAt) = ((now, inFlight, 0), true, .max)
     }
 
-    /// Ends the round: the replica has refused requests, since its state machine took too long with some. Such refusals come at once, so
+    /// Ends the round, if one is open: the replica has refused requests, since its state machine took too long with some. Such refusals come at once, so
     /// their time must not raise the limit.
     package mutating func noteStuck(now: UInt64) {
-        precondition(isTiming, "a refusal was counted outside of a round")
+        guard wanted > 0 else { return }
         (count, endedAt, isTiming, beginsAt) = (Self.least, now, false, Self.least)
     }
 

@@ -26,9 +26,7 @@ extension ClientGateway {
         charge(port)
     }
     public func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal) {
-        guard let port = ports[queue.place] else { return }
-        if refusal == .unread(.stuck) { port.readTimer.noteStuck(from: numbers.lowerBound) }
-        fail(port, numbers, .refused(refusal))
+        if let port = ports[queue.place] { fail(port, numbers, .refused(refusal)) }
     }
 
     public func skipped(batches: Int) {

@@ -19,7 +19,7 @@ public final class ClientPort: @unchecked Sendable {
     let full: UnsafeMutablePointer<trm_spsc>
     private let storage: UnsafeMutableRawPointer
     let replies: ReplyRing
-    let reads: ReadQueue
+    package let reads: ReadQueue
     let envelopes: EnvelopeSignal
     /// The target of its client's `FlightLimit`s; 0 for none.
     let flightNanoseconds: UInt64

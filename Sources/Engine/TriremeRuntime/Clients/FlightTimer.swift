@@ -6,8 +6,6 @@ import TriremeRequests
 struct FlightTimer {
     /// The client writes the first number that is not timed here. The reactor writes the time into the next word.
     private let words: UnsafeMutablePointer<UInt64>
-    /// The reactor writes this instead of a time when it refuses requests because the state machine is stuck.
-    private static var stuck: UInt64 { .max }
 
     init(at memory: UnsafeMutableRawPointer) { words = memory.assumingMemoryBound(to: UInt64.self) }
 
@@ -15,9 +13,6 @@ struct FlightTimer {
     @inline(__always) func noteAnswered(from number: UInt64, now: @autoclosure () -> UInt64) {
         if number < trm_load_relaxed_u64(words) { trm_store_relaxed_u64(words + 1, now()) }
     }
-
-    /// The reactor calls this before such a refusal. A client causes one with more reads than fit into `refuseAfterMilliseconds`.
-    func noteStuck(from number: UInt64) { noteAnswered(from: number, now: Self.stuck) }
 
     // MARK: The client's thread
 
@@ -27,19 +22,23 @@ struct FlightTimer {
     /// - Parameter nextNumber: `nil` for a client that takes its outcomes at once.
     @inline(never) func begin(_ limit: inout FlightLimit, inFlight: Int, nextNumber: UInt64?) {
         limit.begin(inFlight: inFlight, now: trm_monotonic_nanoseconds())
-        if trm_load_relaxed_u64(words + 1) == Self.stuck { trm_store_relaxed_u64(words + 1, 0) }
         trm_store_relaxed_u64(words, limit.count == .max ? nextNumber ?? .max : .max)
     }
 
     func note(outcomes: Int, tookAll: Bool, in limit: inout FlightLimit, inFlight: Int) {
         guard limit.isTiming else { return }
-        let time: UInt64? = tookAll ? trm_load_relaxed_u64(words + 1) : nil
-        if time == Self.stuck {
-            limit.noteStuck(now: trm_monotonic_nanoseconds())
-        } else {
-            limit.note(outcomes: outcomes, at: time)
-        }
-        guard !limit.isTiming else { return }
+        limit.note(outcomes: outcomes, at: tookAll ? trm_load_relaxed_u64(words + 1) : nil)
+        if !limit.isTiming { endRound(of: &limit, inFlight: inFlight) }
+    }
+
+    /// The client has taken reads that were refused because the state machine is stuck. It causes that with more reads than fit into
+    /// `refuseAfterMilliseconds`.
+    @inline(never) func noteStuck(in limit: inout FlightLimit, inFlight: Int) {
+        limit.noteStuck(now: trm_monotonic_nanoseconds())
+        endRound(of: &limit, inFlight: inFlight)
+    }
+
+    private func endRound(of limit: inout FlightLimit, inFlight: Int) {
         trm_store_relaxed_u64(words, 0)
         // Beyond the limit, no submission begins the next round.
         if inFlight >= limit.count { begin(&limit, inFlight: inFlight, nextNumber: nil) }

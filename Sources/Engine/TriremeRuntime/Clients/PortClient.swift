@@ -269,12 +269,15 @@ public struct PortClient {
         if case let outcomes = commandsBefore - tags.count, outcomes > 0 {
             window.note(outcomes: outcomes, ofBytes: Int(bytes) / outcomes, inFlight: commandsBefore)
         }
-        guard commandLimit.isTiming || readLimit.isTiming else { return count }
+        guard commandLimit.isTiming || readLimit.isTiming || reader.tookStuckReads else { return count }
         let (commands, tookAll): (Int, Bool) = (commandsBefore - tags.count, !port.hasReplies)
         port.commandTimer.note(
             outcomes: commands, tookAll: tookAll, in: &commandLimit, inFlight: tags.count)
-        port.readTimer.note(
-            outcomes: count - commands, tookAll: tookAll, in: &readLimit, inFlight: readTags.count)
+        if reader.tookStuckReads {
+            port.readTimer.noteStuck(in: &readLimit, inFlight: readTags.count)
+        } else {
+            port.readTimer.note(outcomes: count - commands, tookAll: tookAll, in: &readLimit, inFlight: readTags.count)
+        }
         return count
     }
     @inlinable @inline(__always)

@@ -173,6 +173,8 @@ public struct ReplyReader {
     fileprivate var count = 0
     /// The large reply that was handed out last, and its footprint.
     fileprivate var large: (UnsafeMutableRawPointer, UInt64)?
+    /// It has handed out reads that were refused because the state machine is stuck.
+    private(set) var tookStuckReads: Bool = false
 
     fileprivate init(ring: ReplyRing, position: UInt64, end: UInt64, limit: Int) {
         self.ring = ring
@@ -248,6 +250,7 @@ public struct ReplyReader {
         case ReplyRing.large: return takeLarge(entry)
         case ReplyRing.failed:
             let outcome = entry.loadUnaligned(fromByteOffset: 8, as: CommandOutcome.self)
+            if case .refused(.unread(.stuck)) = outcome { tookStuckReads = true }
             return takeRun(entry, footprint: ReplyRing.failedFootprint, outcome)
         case ReplyRing.jump:
             number = entry.loadUnaligned(fromByteOffset: 8, as: UInt64.self)
