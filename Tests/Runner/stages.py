@@ -29,6 +29,11 @@ def slow(load: Load, name: str, command: str, *needs: str) -> Stage:
     return Stage(name, command, load, needs, timeout_seconds=HOUR)
 
 
+def slow_build(name: str, command: str) -> Stage:
+    """Under root, Swift's build resets the niceness of its compilers to 0. They keep the idle policy, so timed stages still come first."""
+    return slow(Load.COMPUTES, name, f"chrt --idle 0 {command}")
+
+
 def real(name: str, command: str, *needs: str) -> Stage:
     """Real processes. One such stage runs at a time, while builds and seeds take the CPU time that it leaves."""
     return Stage(name, command, Load.TIMED, ("build", *needs), "long-processes", HOUR)
@@ -104,10 +109,10 @@ SIMULATE = ".build/release/trireme simulate"
 WALKS = ".build/release/trireme explore --steps --walks {walks} | Tests/Proof/accept.py"
 
 LONG: list[Stage] = [
-    slow(Load.COMPUTES, "build-older", "Tests/Compatibility/build-release"),
-    slow(Load.COMPUTES, "build-static", "make static"),
-    slow(Load.COMPUTES, "build-memory", "make memory-build"),
-    slow(Load.COMPUTES, "build-races", "make race-build"),
+    slow_build("build-older", "Tests/Compatibility/build-release"),
+    slow_build("build-static", "make static"),
+    slow_build("build-memory", "make memory-build"),
+    slow_build("build-races", "make race-build"),
     real("upgrade", "Tests/EndToEnd/upgrade.sh", "build-older"),
     real("byzantine-upgrade", "Tests/EndToEnd/consortium-upgrade.sh", "build-older"),
     real("lossy-upgrade", "Tests/EndToEnd/switch.sh upgrade", "build-older"),
