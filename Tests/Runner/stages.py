@@ -30,7 +30,7 @@ def slow(load: Load, name: str, command: str, *needs: str) -> Stage:
 
 
 def slow_build(name: str, command: str) -> Stage:
-    """Under root, Swift's build resets the niceness of its compilers to 0. They keep the idle policy, so timed stages still come first."""
+    """Under root, Swift's build resets the niceness of its compilers to 0. It leaves the idle policy alone, so timed stages come first."""
     return slow(Load.COMPUTES, name, f"chrt --idle 0 {command}")
 
 

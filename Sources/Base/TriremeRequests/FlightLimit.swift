@@ -47,8 +47,8 @@ package struct FlightLimit: Sendable {
         (round, isTiming, beginsAt) = ((now, inFlight, 0), true, .max)
     }
 
-    /// Ends the round, if one is open: the replica has refused requests, since its state machine took too long with some. Such refusals come at once, so
-    /// their time must not raise the limit.
+    /// Lowers the limit to ``least``, and ends an open round. A replica with a stuck state machine refuses requests at once, so their time
+    /// must not raise the limit.
     package mutating func noteStuck(now: UInt64) {
         guard wanted > 0 else { return }
         (count, endedAt, isTiming, beginsAt) = (Self.least, now, false, Self.least)

@@ -31,8 +31,8 @@ struct FlightTimer {
         if !limit.isTiming { endRound(of: &limit, inFlight: inFlight) }
     }
 
-    /// The client has taken reads that were refused because the state machine is stuck. It causes that with more reads than fit into
-    /// `refuseAfterMilliseconds`.
+    /// The client has taken reads that were refused because the state machine is stuck. That can happen when a client sends more reads
+    /// than the state machine answers within `refuseAfterMilliseconds`.
     @inline(never) func noteStuck(in limit: inout FlightLimit, inFlight: Int) {
         limit.noteStuck(now: trm_monotonic_nanoseconds())
         endRound(of: &limit, inFlight: inFlight)

@@ -173,7 +173,7 @@ public struct ReplyReader {
     fileprivate var count = 0
     /// The large reply that was handed out last, and its footprint.
     fileprivate var large: (UnsafeMutableRawPointer, UInt64)?
-    /// It has handed out reads that were refused because the state machine is stuck.
+    /// Whether this reader has handed out reads that were refused because the state machine is stuck.
     private(set) var tookStuckReads: Bool = false
 
     fileprivate init(ring: ReplyRing, position: UInt64, end: UInt64, limit: Int) {
