@@ -23,7 +23,7 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
     private typealias SharedTypes = (Service.Command, Service.Event, Service)
 
     private let thread: MemberThread
-    private let coder: ServiceCoder<Service>
+    @usableFromInline let coder: ServiceCoder<Service>
     private var shared: MemberShare { thread.shared }
 
     /// Opens the data directory, recovers from it, and joins the others.
@@ -156,15 +156,20 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
     ///
     /// - Returns: for each command its reply, or why the service has refused it.
     /// - Throws: as ``submit(_:timeout:)``, and `commandTooLarge` where they do not fit into one batch together.
-    public func submit(contentsOf commands: [Service.Command], timeout: Duration? = nil) async throws(TriremeError)
-        -> [Result<
-            Service.Reply, TriremeError
-        >]
+    @inlinable public func submit(contentsOf commands: [Service.Command], timeout: Duration? = nil)
+        async throws(TriremeError) -> [Result<Service.Reply, TriremeError>]
     {
         guard !commands.isEmpty else { return [] }
-        return zip(try await run(try work(commands), timeout: timeout).replies, commands).map { bytes, command in
+        // The caller's compiler specializes this loop. A generic one would look up the metadata of its types for each reply.
+        return zip(try await encodedReplies(to: commands, timeout: timeout), commands).map { bytes, command in
             Result { () throws(TriremeError) in try reply(bytes, to: command) }
         }
+    }
+
+    @usableFromInline func encodedReplies(to commands: [Service.Command], timeout: Duration?)
+        async throws(TriremeError) -> [[UInt8]?]
+    {
+        try await run(try work(commands), timeout: timeout).replies
     }
 
     private func work(_ commands: [Service.Command]) throws(TriremeError) -> Request.Work {
@@ -193,7 +198,7 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
         return .commands(payload, count: commands.count)
     }
 
-    private func reply(_ bytes: [UInt8]?, to command: Service.Command) throws(TriremeError) -> Service.Reply {
+    @inlinable func reply(_ bytes: [UInt8]?, to command: Service.Command) throws(TriremeError) -> Service.Reply {
         guard let bytes else {
             throw TriremeError(
                 .outcomeUnknown, "the command was executed, and its reply is too large or nests too deep")
