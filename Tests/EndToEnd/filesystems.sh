@@ -44,14 +44,14 @@ make_file_system() {
 
 runs() { kill -0 "${PIDS[$1]}" 2>/dev/null; }
 # What a replica answers to a write: OK, full, nothing, or something else. It answers nothing while its log has room and the others' have
-# none: it took the write, and nobody can decide it. Some seconds later it refuses writes for that reason.
+# none: it took the write, and nobody can decide it. Some seconds later it calls that write's outcome unknown, and refuses new ones.
 answer() {
     local said
     said=$(timeout 3 redis-cli -p "${PORTS[$1]}" set "probe:$1" 1 2>&1) || true
     case $said in
         OK) echo OK ;;
         *"disk is full"*) echo full ;;
-        "" | *"no command of its clients is being decided"*) echo nothing ;;
+        "" | "UNKNOWN nothing was decided here"* | *"no command of its clients is being decided"*) echo nothing ;;
         *) echo "\"$said\"" ;;
     esac
 }
