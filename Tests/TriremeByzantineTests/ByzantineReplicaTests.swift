@@ -307,12 +307,15 @@ import TriremeByzantineSimulator
         try await eventually { firms.hasLogged("member 3 has provably lied") }
     }
 
-    /// Changes or drops what its member sends.
+    /// Changes or drops what its member sends, and drops what it misses.
     private final class Editing: MessageFilter {
         private let edit: (Message) -> Message?
-        init(_ edit: @escaping (Message) -> Message?) { self.edit = edit }
+        private let misses: (Message) -> Bool
+        init(_ edit: @escaping (Message) -> Message?, misses: @escaping (Message) -> Bool = { _ in false }) {
+            (self.edit, self.misses) = (edit, misses)
+        }
 
-        func hears(_ message: Message, from member: Int, send: Send) -> Bool { true }
+        func hears(_ message: Message, from member: Int, send: Send) -> Bool { !misses(message) }
         func act(send: Send) {}
         func says(_ message: Message, to member: Int, send: Send) {
             if let message = edit(message) { send(message, member) }
@@ -323,7 +326,11 @@ import TriremeByzantineSimulator
         let firms = try Firms()
         let isCut = Mutex(false)
         let filter: @Sendable (Signer) -> any MessageFilter = { _ in
-            Editing { message in isCut.withLock { $0 } ? nil : message }
+            Editing { message in
+                isCut.withLock { $0 } ? nil : message
+            } misses: { message in
+                if case .batch = message { isCut.withLock { $0 } } else { false }
+            }
         }
         let members = try await firms.found(0..<3) + [firms.start(3, format: true, filter: filter)]
         defer { for member in members { member.stop() } }
@@ -332,6 +339,9 @@ import TriremeByzantineSimulator
         try await eventually { members[3].status.stall?.contains("do not get what it sends") == true }
         let booking = Task { try await members[3].submit(.book(5)) }
         try await members[0].submit(.book(1))
+        // It cannot fetch the batch that it has missed. After two seconds that is a stall too, with the same cause.
+        try await Task.sleep(for: .seconds(3))
+        try await eventually { members[3].status.stall?.contains("do not get what it sends") == true }
         try await eventually { firms.hasLogged("the others do not get what it sends") && !members[3].status.isReady }
         isCut.withLock { $0 = false }
         #expect(try await booking.value == 5)

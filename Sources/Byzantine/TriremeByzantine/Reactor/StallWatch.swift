@@ -45,11 +45,12 @@ struct StallWatch {
         if hasWork { since = since ?? report.now }
         let hearsQuorum = report.members.count(where: \.isHeard) >= terms.quorum
         if unsent.batch != report.unsentBatch || !hearsQuorum { unsent = (report.unsentBatch, report.now) }
-        let isUnheard =
-            (unsent.batch != nil || report.roundTrip > limitMicroseconds)
-            && report.now - unsent.since > limitMicroseconds
+        let getsNoAnswers = report.roundTrip > limitMicroseconds
+        let isUnheard = (unsent.batch != nil || getsNoAnswers) && report.now - unsent.since > limitMicroseconds
         let unheard = "the others do not get what it sends: check the firewalls and routes from this host to them"
         guard let since, report.now - since > limitMicroseconds else { return isUnheard ? unheard : nil }
+        // Such a member can fetch nothing. If it is behind, or waits for a snapshot, that is only the effect.
+        if isUnheard, getsNoAnswers { return obstacle ?? unheard }
         return obstacle ?? cause(report) ?? (isUnheard && !isBehind ? unheard : Self.guess(report, isBehind: isBehind))
     }
 
