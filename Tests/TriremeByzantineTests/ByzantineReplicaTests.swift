@@ -340,7 +340,10 @@ import TriremeByzantineSimulator
         let booking = Task { try await members[3].submit(.book(5)) }
         try await members[0].submit(.book(1))
         // It cannot fetch the batch that it has missed. After two seconds that is a stall too, with the same cause.
-        try await Task.sleep(for: .seconds(3))
+        for _ in 0..<30 {
+            try await Task.sleep(for: .milliseconds(100))
+            try #require(!members[3].status.isReady)
+        }
         try await eventually { members[3].status.stall?.contains("do not get what it sends") == true }
         try await eventually { firms.hasLogged("the others do not get what it sends") && !members[3].status.isReady }
         isCut.withLock { $0 = false }

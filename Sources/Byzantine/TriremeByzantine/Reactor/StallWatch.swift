@@ -2,10 +2,14 @@
 import TriremeByzantineCore
 
 struct StallWatch {
+    private static let unheard: String =
+        "the others do not get what it sends: check the firewalls and routes from this host to them"
+
     let limitMicroseconds: UInt64
     private let terms: ClusterTerms
     private var executedSlot: UInt64 = 0
     private var since: UInt64?
+    private var quorumSince: UInt64 = 0
     /// Since when it hears a quorum, and has this oldest batch that the others lack, or none.
     private var unsent: (batch: LaneMark?, since: UInt64) = (nil, 0)
 
@@ -43,19 +47,25 @@ struct StallWatch {
         let hasWork = report.hasUndecidedBatches || isBehind || report.decidedSlot > report.executed.slot
         if exchange(&executedSlot, with: report.executed.slot) != report.executed.slot || !hasWork { since = nil }
         if hasWork { since = since ?? report.now }
-        let hearsQuorum = report.members.count(where: \.isHeard) >= terms.quorum
-        if unsent.batch != report.unsentBatch || !hearsQuorum { unsent = (report.unsentBatch, report.now) }
-        let getsNoAnswers = report.roundTrip > limitMicroseconds
-        let isUnheard = (unsent.batch != nil || getsNoAnswers) && report.now - unsent.since > limitMicroseconds
-        let unheard = "the others do not get what it sends: check the firewalls and routes from this host to them"
-        guard let since, report.now - since > limitMicroseconds else { return isUnheard ? unheard : nil }
-        // Such a member can fetch nothing. If it is behind, or waits for a snapshot, that is only the effect.
-        if isUnheard, getsNoAnswers { return obstacle ?? unheard }
-        return obstacle ?? cause(report) ?? (isUnheard && !isBehind ? unheard : Self.guess(report, isBehind: isBehind))
+        if report.members.count(where: \.isHeard) < terms.quorum {
+            (quorumSince, unsent.since) = (report.now, report.now)
+        }
+        if unsent.batch != report.unsentBatch { unsent = (report.unsentBatch, report.now) }
+        let isUnheard = getsNoAnswers(report) || unsent.batch != nil && report.now - unsent.since > limitMicroseconds
+        guard let since, report.now - since > limitMicroseconds else { return isUnheard ? Self.unheard : nil }
+        return obstacle ?? cause(report)
+            ?? (isUnheard && !isBehind ? Self.unheard : Self.guess(report, isBehind: isBehind))
+    }
+
+    /// It hears a quorum, whose answers to its pings do not come in time.
+    private func getsNoAnswers(_ report: CoreReport) -> Bool {
+        min(report.roundTrip, report.now - quorumSince) > limitMicroseconds
     }
 
     private func cause(_ report: CoreReport) -> String? {
-        if report.isFetchingSnapshot { return "it fetches a snapshot" }
+        if report.isFetchingSnapshot {
+            return "it fetches a snapshot" + (getsNoAnswers(report) ? ", over very slow links, or \(Self.unheard)" : "")
+        }
         if report.members.count(where: \.hasOtherState) > terms.faults {
             return
                 "no quorum has this member's state, so no snapshot becomes stable: make the service deterministic, and start all members with that program"
@@ -65,6 +75,8 @@ struct StallWatch {
                 "other members were founded with another state: if a quorum of them runs, empty this directory and start with joins: true; "
                 + "else give all one backup, a new clusterID and empty directories"
         }
+        // Such a member can fetch nothing. If it is behind, that is only the effect.
+        if getsNoAnswers(report) { return Self.unheard }
         if report.decidedSlot > report.executed.slot {
             return "it waits for a snapshot to become stable and stored: check the members' disks"
         }
