@@ -334,6 +334,8 @@ import TriremeByzantineSimulator
         }
         let members = try await firms.found(0..<3) + [firms.start(3, format: true, filter: filter)]
         defer { for member in members { member.stop() } }
+        // After this, none of its batches is on its way.
+        #expect(try await members[3].submit(.book(0)) == 0)
         try await eventually { members[3].status.isReady }
         isCut.withLock { $0 = true }
         try await eventually { members[3].status.stall?.contains("do not get what it sends") == true }

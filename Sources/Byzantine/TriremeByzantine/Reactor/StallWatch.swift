@@ -9,7 +9,8 @@ struct StallWatch {
     private let terms: ClusterTerms
     private var executedSlot: UInt64 = 0
     private var since: UInt64?
-    private var quorumSince: UInt64 = 0
+    /// Since when it hears a quorum, and none of its batches has reached the others.
+    private var unconfirmedSince: UInt64 = 0
     /// Since when it hears a quorum, and has this oldest batch that the others lack, or none.
     private var unsent: (batch: LaneMark?, since: UInt64) = (nil, 0)
 
@@ -48,18 +49,21 @@ struct StallWatch {
         if exchange(&executedSlot, with: report.executed.slot) != report.executed.slot || !hasWork { since = nil }
         if hasWork { since = since ?? report.now }
         if report.members.count(where: \.isHeard) < terms.quorum {
-            (quorumSince, unsent.since) = (report.now, report.now)
+            (unconfirmedSince, unsent.since) = (report.now, report.now)
         }
-        if unsent.batch != report.unsentBatch { unsent = (report.unsentBatch, report.now) }
+        if unsent.batch != report.unsentBatch {
+            if unsent.batch != nil { unconfirmedSince = report.now }
+            unsent = (report.unsentBatch, report.now)
+        }
         let isUnheard = getsNoAnswers(report) || unsent.batch != nil && report.now - unsent.since > limitMicroseconds
         guard let since, report.now - since > limitMicroseconds else { return isUnheard ? Self.unheard : nil }
         return obstacle ?? cause(report)
             ?? (isUnheard && !isBehind ? Self.unheard : Self.guess(report, isBehind: isBehind))
     }
 
-    /// It hears a quorum, whose answers to its pings do not come in time.
+    /// It hears a quorum, which neither answers its pings in time nor confirms a batch.
     private func getsNoAnswers(_ report: CoreReport) -> Bool {
-        min(report.roundTrip, report.now - quorumSince) > limitMicroseconds
+        min(report.roundTrip, report.now - unconfirmedSince) > limitMicroseconds
     }
 
     private func cause(_ report: CoreReport) -> String? {
