@@ -353,6 +353,20 @@ import TriremeByzantineSimulator
         try await eventually { firms.hasLogged("is ready again") }
     }
 
+    @Test func aMemberWhosePingsAreLostIsReadyWhileItsBatchesArrive() async throws {
+        let firms = try Firms()
+        let filter: @Sendable (Signer) -> any MessageFilter = { _ in
+            Editing { message in if case .ping = message { nil } else { message } }
+        }
+        let members = try await firms.found(0..<3) + [firms.start(3, format: true, filter: filter)]
+        defer { for member in members { member.stop() } }
+        try await members[3].submit(.book(1))
+        try await eventually { members[3].status.stall?.contains("do not get what it sends") == true }
+        let writing = Task { while !Task.isCancelled { try await members[3].submit(.book(1)) } }
+        defer { writing.cancel() }
+        try await eventually { members[3].status.isReady }
+    }
+
     @Test func survivorsBesideALostDiskAndASilentMemberSayWhatToStart() async throws {
         let firms = try Firms()
         var members = try await firms.found(0..<2) + [firms.start(3, joins: true)]
