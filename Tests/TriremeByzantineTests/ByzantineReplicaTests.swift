@@ -307,7 +307,7 @@ import TriremeByzantineSimulator
         try await eventually { firms.hasLogged("member 3 has provably lied") }
     }
 
-    /// Changes or drops what its member sends, and drops what it misses.
+    /// Changes or drops what its member sends. The member does not get the messages that `misses` selects.
     private final class Editing: MessageFilter {
         private let edit: (Message) -> Message?
         private let misses: (Message) -> Bool
@@ -334,14 +334,14 @@ import TriremeByzantineSimulator
         }
         let members = try await firms.found(0..<3) + [firms.start(3, format: true, filter: filter)]
         defer { for member in members { member.stop() } }
-        // After this, none of its batches is on its way.
+        // Once this command is answered, no batch of member 3 is on its way.
         #expect(try await members[3].submit(.book(0)) == 0)
         try await eventually { members[3].status.isReady }
         isCut.withLock { $0 = true }
         try await eventually { members[3].status.stall?.contains("do not get what it sends") == true }
         let booking = Task { try await members[3].submit(.book(5)) }
         try await members[0].submit(.book(1))
-        // It cannot fetch the batch that it has missed. After two seconds that is a stall too, with the same cause.
+        // Member 3 cannot fetch the batch that it has missed. That is a stall after two seconds, and the status must name the same cause.
         for _ in 0..<30 {
             try await Task.sleep(for: .milliseconds(100))
             try #require(!members[3].status.isReady)
@@ -365,6 +365,31 @@ import TriremeByzantineSimulator
         let writing = Task { while !Task.isCancelled { try await members[3].submit(.book(1)) } }
         defer { writing.cancel() }
         try await eventually { members[3].status.isReady }
+    }
+
+    @Test func aMemberWhoseRequestsForASnapshotAreLostSaysWhatToCheck() async throws {
+        let firms = try Firms()
+        var members = try await firms.found()
+        defer { for member in members { member.stop() } }
+        members[3].stop()
+        try await writeMuch(at: members[1], commands: 4_000)
+        // The link breaks at the member's first request for a snapshot.
+        let link = Mutex((hasAsked: false, isMended: false))
+        let filter: @Sendable (Signer) -> any MessageFilter = { _ in
+            Editing { message in
+                link.withLock { link in
+                    switch message {
+                    case .fetchPieces, .fetchFewPieces: link.hasAsked = true
+                    default: break
+                    }
+                    return link.hasAsked && !link.isMended ? nil : message
+                }
+            }
+        }
+        members[3] = try await firms.start(3, filter: filter)
+        try await eventually { members[3].status.stall?.contains("snapshot, and the others do not answer") == true }
+        link.withLock { $0.isMended = true }
+        #expect(try await members[3].query(1) == 4_000)
     }
 
     @Test func survivorsBesideALostDiskAndASilentMemberSayWhatToStart() async throws {

@@ -9,7 +9,7 @@ struct StallWatch {
     private let terms: ClusterTerms
     private var executedSlot: UInt64 = 0
     private var since: UInt64?
-    /// Since when it hears a quorum, and none of its batches has reached the others.
+    /// The last time at which the others confirmed a batch of this member, or at which it heard no quorum.
     private var unconfirmedSince: UInt64 = 0
     /// Since when it hears a quorum, and has this oldest batch that the others lack, or none.
     private var unsent: (batch: LaneMark?, since: UInt64) = (nil, 0)
@@ -61,14 +61,16 @@ struct StallWatch {
             ?? (isUnheard && !isBehind ? Self.unheard : Self.guess(report, isBehind: isBehind))
     }
 
-    /// It hears a quorum, which neither answers its pings in time nor confirms a batch.
+    /// Whether the member hears a quorum that neither answers its pings in time nor confirms its batches.
     private func getsNoAnswers(_ report: CoreReport) -> Bool {
         min(report.roundTrip, report.now - unconfirmedSince) > limitMicroseconds
     }
 
     private func cause(_ report: CoreReport) -> String? {
         if report.isFetchingSnapshot {
-            return "it fetches a snapshot" + (getsNoAnswers(report) ? ", over very slow links, or \(Self.unheard)" : "")
+            return getsNoAnswers(report)
+                ? "it fetches a snapshot, and the others do not answer in time: check the links' speed, and the firewalls and routes from this host to them"
+                : "it fetches a snapshot"
         }
         if report.members.count(where: \.hasOtherState) > terms.faults {
             return
@@ -79,7 +81,7 @@ struct StallWatch {
                 "other members were founded with another state: if a quorum of them runs, empty this directory and start with joins: true; "
                 + "else give all one backup, a new clusterID and empty directories"
         }
-        // Such a member can fetch nothing. If it is behind, that is only the effect.
+        // A member that gets no answers can fetch nothing. So this cause comes before those that follow from it.
         if getsNoAnswers(report) { return Self.unheard }
         if report.decidedSlot > report.executed.slot {
             return "it waits for a snapshot to become stable and stored: check the members' disks"
