@@ -113,7 +113,7 @@ LONG: list[Stage] = [
     slow_build("build-static", "make static"),
     slow_build("build-memory", "make memory-build"),
     slow_build("build-races", "make race-build"),
-    # It judges the throughput in each half second. Stages beside it can disturb that, even at a low priority.
+    # This stage judges the throughput in each half second. Stages beside it can disturb that, even at a low priority.
     Stage("upgrade", "Tests/EndToEnd/upgrade.sh", Load.ALONE, ("build", "build-older"), "long-processes", HOUR),
     real("byzantine-upgrade", "Tests/EndToEnd/consortium-upgrade.sh", "build-older"),
     real("lossy-upgrade", "Tests/EndToEnd/switch.sh upgrade", "build-older"),
