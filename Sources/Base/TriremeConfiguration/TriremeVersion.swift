@@ -2,5 +2,5 @@
 
 /// CHANGELOG.md begins with it.
 package enum TriremeVersion {
-    package static let text = "0.9.0"
+    package static let text = "0.10.0"
 }
