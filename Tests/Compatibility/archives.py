@@ -50,7 +50,8 @@ def write_keys(store: resp.Router, part: str) -> list[tuple[Command, bytes]]:
         (["SET", f"{part}:probe", "written"], b"+OK\r\n")]
 
 
-def write_questions(folder: Path, checks: list[tuple[Command, bytes]], has_shards: bool) -> None:
+def write_questions(folder: Path, checks: list[tuple[Command, bytes]], has_shards: bool,
+                    hosts_of_shards: tuple[range, range] = (cluster.HOSTS, cluster.HOSTS)) -> None:
     def shard_of(key: resp.Word) -> int:
         place = resp.range_of(str(key))
         return int(has_shards and (place >= 8192 or place == resp.range_of(MOVED)))
@@ -60,7 +61,7 @@ def write_questions(folder: Path, checks: list[tuple[Command, bytes]], has_shard
         own = [(question, answer) for question, answer in checks if shard_of(question[1]) == shard]
         (folder / f"questions{suffix}").write_bytes(b"".join(encoded(question) for question, _ in own))
         (folder / f"answers{suffix}").write_bytes(b"".join(answer for _, answer in own))
-        nodes += [f"{host}{f'/shard-{shard}' * has_shards} {cluster.resp_port(host, shard)} {suffix}\n" for host in cluster.HOSTS]
+        nodes += [f"{host}{f'/shard-{shard}' * has_shards} {cluster.resp_port(host, shard)} {suffix}\n" for host in hosts_of_shards[shard]]
     (folder / "nodes").write_text("".join(nodes))
 
 
@@ -90,6 +91,13 @@ def write(directories: Path, backup: Path, has_shards: bool) -> None:
     write_questions(backup, [check for check in backed_up if MOVED not in str(check[0][1])], has_shards)
 
 
+def pack(directory: Path, folder: Path) -> None:
+    """Replaces the directory by an archive of the same name in `folder`."""
+    subprocess.run(["tar", "--warning=no-file-ignored", "-C", directory.parent, "-I", "zstd -19 --long=27",
+                    "-cf", folder / f"{directory.name}.tar.zst", directory.name], check=True)
+    shutil.rmtree(directory)
+
+
 def main() -> None:
     folder, release = Path(sys.argv[1]), sys.argv[2]
     assert resp.range_of(MOVED) < 8192
@@ -98,8 +106,7 @@ def main() -> None:
             names = [f"{release}-{kind}" for kind in kinds]
             write(Path(work, names[0]), Path(work, names[1]), has_shards)
             for name in names:
-                subprocess.run(["tar", "--warning=no-file-ignored", "-C", work, "-I", "zstd -19 --long=27", "-cf", folder / f"{name}.tar.zst", name], check=True)
-                shutil.rmtree(Path(work, name))
+                pack(Path(work, name), folder)
 
 
 if __name__ == "__main__":

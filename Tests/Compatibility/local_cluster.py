@@ -1,4 +1,4 @@
-"""Three real processes on fixed ports of the loopback interface. Run it in a network namespace of its own."""
+"""Real processes on fixed ports of the loopback interface. Run it in a network namespace of its own."""
 
 import contextlib
 import json
@@ -6,7 +6,7 @@ import secrets
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -36,18 +36,29 @@ def write_cluster_file(folder: Path, has_shards: bool, cluster_id: str | None = 
         "refuseAfterMilliseconds": 0, **({"shards": shards} if has_shards else {})}, indent=1))
 
 
+def is_ready(folder: Path, host: int) -> bool:
+    return subprocess.run([PROGRAM, "status", "--ready", folder / str(host)], capture_output=True).returncode == 0
+
+
 @contextlib.contextmanager
 def running(folder: Path, has_shards: bool) -> Iterator[None]:
     """A new cluster in folder/0, folder/1 and folder/2. It ends by kill -9."""
     folder.mkdir()
     write_cluster_file(folder, has_shards)
+    with founded(folder, HOSTS, is_ready):
+        yield
+
+
+@contextlib.contextmanager
+def founded(folder: Path, ids: range, serves: Callable[[Path, int], bool]) -> Iterator[None]:
+    """Starts the hosts of folder/cluster.json for the first time, and waits until each of them serves. They end by kill -9."""
     log = folder.with_name(f"{folder.name}.log")
     with log.open("w") as output:
         hosts = [subprocess.Popen([PROGRAM, "serve", "--config", folder / "cluster.json", "--replica", str(host), "--data", folder / str(host), "--format"],
-                                  stdout=output, stderr=output) for host in HOSTS]
+                                  stdout=output, stderr=output) for host in ids]
     try:
         deadline = time.monotonic() + READY_SECONDS
-        while any(subprocess.run([PROGRAM, "status", "--ready", folder / str(host)], capture_output=True).returncode for host in HOSTS):
+        while not all(serves(folder, host) for host in ids):
             if time.monotonic() > deadline or any(host.poll() is not None for host in hosts):
                 sys.exit(f"the cluster does not get ready:\n{log.read_text()}")
             time.sleep(0.1)

@@ -117,7 +117,7 @@ LONG: list[Stage] = [
     Stage("upgrade", "Tests/EndToEnd/upgrade.sh", Load.ALONE, ("build", "build-older"), "long-processes", HOUR),
     real("byzantine-upgrade", "Tests/EndToEnd/consortium-upgrade.sh", "build-older"),
     real("lossy-upgrade", "Tests/EndToEnd/switch.sh upgrade", "build-older"),
-    real("released-programs", "for part in swift languages large-data archives; do Tests/Compatibility/run $part; done", "build-suites"),
+    real("released-programs", "for part in swift languages large-data in-flight archives; do Tests/Compatibility/run $part; done", "build-suites"),
     real("registers", "Tests/EndToEnd/registers.sh"),
     real("kept", "Tests/EndToEnd/kept.sh; Tests/Chaos/kept.py --seed 1"),
     real("addresses", "Tests/EndToEnd/addresses.sh; Tests/Kernel/run 6.1 router"),
