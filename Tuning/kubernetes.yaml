@@ -37,7 +37,7 @@ spec:
           image: trireme
           # The image is built locally, and no registry has it.
           imagePullPolicy: Never
-          # --format for the very first start only: take it out once the replica is ready, and apply again.
+          # --format prepares only an empty volume. The replica then joins the cluster, or founds it once all members run.
           command: [trireme, serve, --config, /etc/trireme/cluster.json, --replica, "MEMBER", --data, /data, --format]
           readinessProbe:
             exec:

@@ -31,7 +31,7 @@ CLUSTERS: dict[str, tuple[int, dict[str, Any]]] = {
     "memory": (3, {"durability": "memory"}),
     "memory-222": (2, {"durability": "memory", "quorums": [2, 2, 2]}),
 }
-JOIN = "empty the directory and start this member once with --join"
+JOIN = "empty the directory and start this member with --join"
 STALE_BACKUP = "stop the clients, run trireme backup --allow-stale at a member that has lost nothing"
 
 
@@ -429,11 +429,8 @@ def other_cluster(cluster: Cluster) -> None:
 def join_unheard(cluster: Cluster) -> None:
     cluster.stop(*cluster.members)
     join(cluster, 0)
-    cluster.says(0, "empty its directory, and join again while they are up")
+    cluster.says(0, "Start the other members")
     cluster.start(*cluster.members[1:])
-    cluster.check()
-    cluster.stop(0)
-    join(cluster, 0)
 
 
 def skip_lost(cluster: Cluster) -> None:
@@ -482,34 +479,27 @@ def all_restarted(cluster: Cluster) -> None:
 def not_restored(cluster: Cluster) -> None:
     cluster.run("backup backup --data 0")
     cluster.prepare_restore()
-    cluster.restore(*cluster.members[1:])
-    cluster.start(*cluster.members[1:])
-    cluster.answers(1)
-    cluster.refuses(0, "is restored and serves, start it once with --join")
+    cluster.restore(*cluster.members)
+    cluster.start(*cluster.members)
+    cluster.check()
+    cluster.stop(0)
+    cluster.empty(0)
+    cluster.refuses(0, "has served already, start this member with --join")
     join(cluster, 0)
 
 
-def restore_only_first(cluster: Cluster) -> None:
+def half_restored(cluster: Cluster) -> None:
     """A clusterID of an earlier release lets the other members start empty."""
     cluster.run("backup backup --data 0")
     cluster.prepare_restore()
     cluster.configure(clusterID=secrets.token_hex(8) + "00000000" + cluster.settings["clusterID"][24:])
     cluster.restore(0)
-
-
-def half_restored(cluster: Cluster) -> None:
-    restore_only_first(cluster)
-    cluster.start(1, 2, flag="--format")
-    for _ in range(50):
-        cluster.answers(1)
-    cluster.start(0)
-    cluster.says(0, "not at the others, restore all of them")
-    cluster.stop(*cluster.members)
-    cluster.empty(*cluster.members)
-    cluster.restore(*cluster.members)
-    cluster.start(*cluster.members)
-    cluster.check()
-    assert cluster.ask(0, "GET", "probe") is None, "a write from after the backup is there"
+    cluster.start(*cluster.members, flag="--format")
+    cluster.says(0, "members 1, 2 cannot found the cluster with this replica")
+    cluster.stop(1, 2)
+    cluster.empty(1, 2)
+    cluster.restore(1, 2)
+    cluster.start(1, 2)
 
 
 def recover(cluster: Cluster) -> None:
@@ -517,43 +507,6 @@ def recover(cluster: Cluster) -> None:
     last = cluster.members[-1]
     cluster.run(f"recover backup --from {last} --config cluster.json --accept-loss")
     cluster.restore_as_new()
-
-
-def snapshot_lacks(cluster: Cluster) -> None:
-    """Member 0 and the others have each taken writes of their own. The restore discards both. The others' are backed up."""
-    restore_only_first(cluster)
-    others = cluster.members[1:]
-    cluster.restore(*others)
-    cluster.start(*cluster.members)
-    restored = dict(cluster.written)
-    cluster.check()
-    # The others will number their batches from 1 again. Member 0 would stop with another message if it found one of those
-    # numbers in its log, after its snapshot. A backup takes a snapshot.
-    executed = cluster.counter(0, "executedSlot")
-    cluster.run("backup own --data 0")
-    assert cluster.counter(0, "snapshotSlot") >= executed
-    cluster.stop(*cluster.members)
-    cluster.empty(*others)
-    cluster.start(*others, flag="--format")
-    cluster.written.clear()
-    cluster.write(1)
-    # More than a log holds, so member 0 has to fetch a snapshot.
-    for _ in range(120):
-        eventually("a long write", lambda: cluster.ask(1, "SET", "probe", secrets.token_bytes(100_000)) == "OK")
-    # The second start shows that the foreign snapshot has not replaced this member's state.
-    for _ in range(2):
-        cluster.refuses(0, "commands that are not in another member's snapshot", "run trireme restore for each")
-    cluster.run("backup others --allow-stale --data 1")
-    cluster.stop(*others)
-    cluster.empty(*cluster.members)
-    cluster.restore(*cluster.members)
-    cluster.start(*cluster.members)
-    later, cluster.written = cluster.written, restored
-    cluster.check()
-    assert cluster.ask(0, "DBSIZE") == len(cluster.written), "a write from after the backup is there"
-    (cluster.folder / "others").rename(cluster.folder / "backup")
-    cluster.restore_as_new()
-    cluster.written = later
 
 
 def other_role(cluster: Cluster) -> None:
@@ -658,7 +611,6 @@ CASES: list[tuple[str, Callable[[Cluster], None], str]] = [
     ("not-restored", not_restored, "three"),
     ("half-restored", half_restored, "three"),
     ("recover", recover, "two two-222 four-323"),
-    ("snapshot-lacks", snapshot_lacks, "three four-323"),
     ("removed", functools.partial(remove_and_add, role="voter"), "three two two-222 four-234"),
     ("other-role", other_role, "three two four-234"),
     ("log-moved", log_moved, "three two-222 four-234"),

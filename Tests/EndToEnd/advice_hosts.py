@@ -175,7 +175,7 @@ def damaged_record(loses_shard: bool, cluster: Hosts) -> None:
     cluster.write(0)
     record = cluster.directory(2) / "shards"
     record.write_bytes(record.read_bytes()[:70])
-    cluster.refuses(2, "shards is damaged: remove it, and start the host without --format")
+    cluster.refuses(2, "shards is damaged: remove it, and start the host again")
     record.unlink()
     if loses_shard:
         shutil.rmtree(cluster.directory(2) / "shard-1")

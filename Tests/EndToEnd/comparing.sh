@@ -62,7 +62,7 @@ ask 0 set kept 1 >/dev/null
 discard_all
 CLUSTER=$(restore 0 2>&1 | grep -o '[0-9a-f]\{32\}' || true)
 file cluster "$LOG"
-start 1 right --format
+start 1 right
 wait "${PIDS[1]}" && die "a member founds a restored cluster empty"
 logs 1 'begins with a backup' || die "the refusal does not name the backup"
 for i in 0 1 2; do
@@ -74,13 +74,15 @@ answers OK 0 set lock a nx px 500 || die "no lock can be taken"
 eventually 10 answers OK 1 set lock b nx px 500 || die "a lock of half a second does not run out"
 eventually 10 logs 2 'the agreed time is 2.0 days ahead' || die "the log does not say that the time is ahead"
 
-# An earlier release's clusterID does not say that its cluster begins with a backup. Two members found it empty, and outvote the third.
+# An earlier release's clusterID does not say that its cluster begins with a backup. All found it empty, and one is then restored and outvoted.
 discard_all
 CLUSTER=${ID:0:16}00000000${CLUSTER:24}
 file cluster "$LOG"
-[[ $(restore 0 2>&1) == *'does not keep members from starting empty'* ]] || die "restore does not warn of such a clusterID"
-for i in 1 2; do start "$i" right --format; done
+for i in 0 1 2; do start "$i" right --format; done
 eventually 60 answers 1 1 incr n || die "the empty members do not serve"
+kill_it 0
+rm -r "${DIR:?}/0"
+[[ $(restore 0 2>&1) == *'does not keep members from starting empty'* ]] || die "restore does not warn of such a clusterID"
 for _ in $(seq 100); do echo incr n; done | ask 1 >/dev/null
 start 0 right
 eventually 30 shows 0 "not ready: this replica's state differs" || die "a replica with another state is not refused"

@@ -16,8 +16,8 @@ seq -f 'order %g buys 100 ACME at the market;' 4000 >"$WORK/value"
 
 start 0 on --format
 start 1 on --format
-eventually 60 ready 0 || die "the cluster does not start"
 start 2 cluster --format
+eventually 60 ready 0 || die "the cluster does not start"
 eventually 60 says 0 "compression is not in force: replica 2 does not offer it" || die "the status does not name the member"
 eventually 30 put 0 plain || die "the cluster does not answer"
 [ "$(counter 0 ownCompressedBatches)" = 0 ] || die "a batch was compressed, though a member does not offer it"

@@ -42,7 +42,7 @@ says '^found east' call 0 leader "$token" west
 start 1 cluster
 say "kept: a host with an old copy gives no token twice"
 
-# No replica can notice that this file alone is old.
+# No replica can notice that this file alone is old. It is written in place, as a volume's snapshot puts it back.
 token=$(call 0 lease - nobody | awk '{ print $NF }')
 may_stop 2
 cp 0/registers copy
@@ -50,7 +50,7 @@ leave 2
 says '^applied east' call 1 lease "$token" east
 start 2 cluster
 leave 0
-mv copy 0/registers
+cp copy 0/registers
 start 0 cluster
 leave 1
 says '^found east' call 0 lease "$token" west
@@ -64,7 +64,7 @@ leave 2
 cp 0/registers copy
 says '^applied east' call 1 lease "$token" east
 kill_it 0
-mv copy 0/registers
+cp copy 0/registers
 start 0 cluster
 soon '^found nothing' call 0 other
 kill_it 1
@@ -74,6 +74,30 @@ grep -q '^found east' said.log || die "an old copy has not caught up with the ke
 says 'is deleted' "$TRIREME" host registers --delete lease --data 0
 start 1 cluster
 say "kept: an old copy takes what the only other keeper has"
+
+# Only the keeper that is down knows the change. A copied file shows that it is one, so its host waits for that keeper.
+token=$(call 0 lease - nobody | awk '{ print $NF }')
+leave 2
+cp 0/registers moved
+says '^applied east' call 1 lease "$token" east
+kill_it 0
+kill_it 1
+mv moved 0/registers
+start 0 cluster
+start 2 cluster
+eventually 60 grep -q 'waits until all other keepers run' replica-0.log || die "host 0 does not notice its copied file"
+# An ordinary keeper votes after 2 s.
+sleep 4
+! grep -q '^found\|^applied' <(call 2 lease "$token" west) || die "an old copy has voted without the keeper that knows more"
+start 1 cluster
+soon '^found east' call 0 lease "$token" west
+says 'is deleted' "$TRIREME" host registers --delete lease --data 0
+say "kept: a copied file does not vote before every keeper has answered"
+
+for host in 0 1 2; do kill_it $host; done
+for host in 0 1 2; do cp -a $host moved && rm -r $host && mv moved $host && start $host cluster; done
+soon '^found east' call 0 leader "$token" west
+say "kept: all hosts move to new disks at once"
 
 may_stop 1
 # The keeper cannot append to its file, nor put a new one in its place.

@@ -101,8 +101,7 @@ soon 'go on without' "$TRIREME" member ok-to-stop 0 --data old-0
 stop 0
 refuses 'shard 0 (member 0 is host 0, .*do not stop it yet' "$TRIREME" member ok-to-stop 1 --data old-1
 rm -r small/old-0/shard-1
-refuses 'formatted already' "$TRIREME" serve --config old.json --replica 0 --data old-0 --format
-start old 0
+start old 0 --format
 await old-0 --shard 0
 soon '^shard 1 does not run: .*start it once with --join' "$TRIREME" status old-0
 says 'shard 1 cannot start' cat host-0.log
@@ -147,7 +146,7 @@ sed -i "s/$ID/$(grep -oE '[0-9a-f]{32}' said.log)/" new.json
 cp -r set mixed
 cp early/shard-0 mixed
 refuses 'is of another backup' restore mixed 0
-refuses 'run trireme restore' "$TRIREME" serve --config new.json --replica 3 --data new-3 --format
+refuses 'run trireme restore' "$TRIREME" serve --config new.json --replica 3 --data new-3
 for host in 0 1 2 3; do says 'begins with the state' restore set $host; done
 for host in 0 1 2 3; do start new $host; done
 for host in 0 1 2 3; do await new-$host; done

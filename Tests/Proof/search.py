@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Has spin search all states of the two small models. Each must hold, and must fail without any one of its rules."""
+"""Has spin search all states of the small models. Each must hold, and must fail without any one of its rules."""
 import argparse
 import re
 import subprocess
@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 SIZES = {
+    "founding": ["LOSSES=2 RESTARTS=1"],
     "progress": ["N=3 SOUND=2 Q1=2 Q2=2 HASTY=2", "N=4 SOUND=3 Q1=3 Q2=2 HASTY=0"],
     "readmission": ["LOSSES=1 RESTARTS=0 PREPARES=1", "LOSSES=1 RESTARTS=1 PREPARES=0", "LOSSES=2 RESTARTS=0 PREPARES=0"],
 }

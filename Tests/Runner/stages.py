@@ -91,7 +91,7 @@ REGULAR: list[Stage] = [
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{ENGINE_PARTS}|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
     *scripts("chaos network switch daemons faults strangers sites cards", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
-             "recover returning replacing shards moves comparing contained c-library operable container simulator consortium", "processes"),
+             "founding recover returning replacing shards moves comparing contained c-library operable container simulator consortium", "processes"),
     *(Stage(f"released-{part}", f"Tests/Compatibility/run {part}", Load.WAITS, ("build",), "compatibility processes") for part in ("data", "names", "c")),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),
     Stage("lint", "make lint", Load.COMPUTES),
@@ -132,7 +132,7 @@ LONG: list[Stage] = [
     slow(Load.COMPUTES, "sweeps", f"{SUITES} --filter '{SWEEPS}'", "build-suites"),
     slow(Load.COMPUTES, "more-seeds", f"{SIMULATE} --mix all --seed 211 --seeds 20; {SIMULATE} --mix transfers --lists --seeds 200; "
          f"{SIMULATE} --registers --seeds 500; {SIMULATE} --byzantine --seeds 5000", "build"),
-    slow(Load.COMPUTES, "proof-rules", "Tests/Proof/prove.py --rules; Tests/Proof/search.py readmission; Tests/Proof/search.py progress"),
+    slow(Load.COMPUTES, "proof-rules", "Tests/Proof/prove.py --rules; Tests/Proof/search.py founding; Tests/Proof/search.py readmission; Tests/Proof/search.py progress"),
     slow(Load.COMPUTES, "followed", f"{FOLLOWED.format(seeds=15)}; {WALKS.format(walks=300)}", "build"),
     slow(Load.COMPUTES, "refused-mutants", "Tests/Mutants/run --steps"),
     slow(Load.COMPUTES, "reference", "make docs", "build-suites"),

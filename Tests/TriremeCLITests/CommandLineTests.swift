@@ -104,7 +104,7 @@ import TriremeTerminal
         let identity = LogIdentity(clusterLow: 1, clusterHigh: 2, replica: ReplicaID(0))
         let shape = LogGeometry(segmentBytes: 65_536, segments: 4)
         if durability == .memory {
-            _ = try MemoryDirectory(at: first.replica(0), identity: identity, epoch: 1, format: true)
+            _ = try MemoryDirectory(at: first.replica(0), identity: identity, epoch: 1, new: .unnamed)
             #expect(FileManager.default.createFile(atPath: first.replica(0) + "/executing", contents: nil))
         } else {
             try DataDirectory.create(at: first.replica(0), geometry: shape)

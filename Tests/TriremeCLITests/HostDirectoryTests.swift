@@ -34,7 +34,7 @@ import TriremeStorage
         #expect(try HostDirectory.awaitsFormat(at: here.folder + "/data"))
         #expect(try start(format: true, running: [1]) == [.open, .format])
         #expect(try !HostDirectory.awaitsFormat(at: here.folder + "/data"))
-        #expect(here.refusal { try start(format: true) }.contains("formatted already"))
+        #expect(try start(format: true) == [.open, .open])
     }
 
     @Test(arguments: [false, true]) func onlyAFirstStartMakesParentDirectories(joins: Bool) throws {
@@ -53,7 +53,7 @@ import TriremeStorage
     func aLostDiskIsNeverFormatted(lost: [String]) throws {
         try start(format: true, running: [0, 1])
         try lost.forEach(here.remove)
-        #expect(here.refusal { try start(format: true) }.contains("formatted already"))
+        #expect(try start(format: true) == [lost.contains("disk 0") ? nil : .open, nil])
         #expect(try start(joins: true) == [lost.contains("disk 0") ? .join : .open, .join])
     }
 
@@ -95,9 +95,9 @@ import TriremeStorage
         #expect(startWithoutShardOne(epoch: 1) == "started")
     }
 
-    @Test func aRestoredClusterIsNotFoundedEmpty() throws {
+    @Test func aHostOfARestoredClusterDoesNotStartEmptyUnasked() throws {
         here.cluster.clusterID = try #require(ClusterID(LogIdentity.drawCluster(backupChecksum: 7)))
-        #expect(try start(format: true) == [nil, nil])
+        #expect(try start() == [nil, nil])
         #expect(try start(joins: true) == [.join, .join])
     }
 

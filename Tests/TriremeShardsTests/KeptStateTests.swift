@@ -75,6 +75,16 @@ import TriremeShards
         #expect(RestartDoubt(hasStoredVotes: false).mayVote)
     }
 
+    @Test(arguments: [RestartDoubt.Majority.onlyWithThisHost, .withoutThisHost])
+    func noTimeoutLetsACopiedFileVote(majority: RestartDoubt.Majority) {
+        var (doubt, now) = (RestartDoubt(hasStoredVotes: true, isCopied: true), ContinuousClock.now)
+        doubt.note(allKeepersRun: true)
+        for seconds in [0, 3_600] { doubt.note(majority, at: now + .seconds(seconds)) }
+        #expect(!doubt.mayVote && doubt.isCopied && doubt.answersCopies)
+        doubt.close()
+        #expect(doubt.mayVote && !doubt.isCopied)
+    }
+
     @Test func theVerdictCoversTheDirectoryAndARecovery() {
         var directory = directory(sites: "abcd")
         directory.records.registers = nil

@@ -79,6 +79,32 @@ import TriremeShards
         #expect(found?.values == [:] && found?.highestToken == 9)
     }
 
+    /// Keepers 0 and 1 are old copies. So only the last keeper to answer has the value that a majority has accepted.
+    @Test(arguments: [true, false]) func copiesFindTheNewestVoteOnlyByAskingAll(needsAll: Bool) {
+        let names = (0..<5).map { Keeper(host: $0, number: 7) }
+        var (all, keepers) = (names.map { RegisterKeeper($0) }, RegisterKeepers())
+        keepers.beginSweep(to: names)
+        keepers.finish(highestToken: 0)
+        for host in all.indices { all[host].adopt(keepers) }
+        func run(at answering: [Int], needsAll: Bool, _ begin: (RegisterProposer) -> Void) {
+            var requests: [(RegisterRequest, [Int])] = []
+            let calls = KeeperCalls(host: 0, seed: 1, now: { 0 }, send: { requests.append(($0, $1)) })
+            let proposer = RegisterProposer(calls) { 1 }
+            calls.learn(keepers)
+            calls.needsAll = needsAll
+            begin(proposer)
+            while let (request, hosts) = requests.popLast() {
+                for host in answering where hosts.contains(host) { calls.receive(all[host].reply(to: request, now: 0)) }
+            }
+            extendLifetime(proposer)
+        }
+        let copies = (all[0], all[1])
+        run(at: [0, 1, 4], needsAll: false) { $0.change([1], timeout: 1_000_000, edit: { _ in .set([2]) }) { _ in } }
+        (all[0], all[1]) = copies
+        run(at: Array(0..<5), needsAll: needsAll) { RegisterScan($0) { _ in }.spread() }
+        #expect(all.allSatisfy { $0.contents.values[[1]] == [2] } == needsAll)
+    }
+
     @Test func aGathererThatWasOvertakenInstallsNothing() {
         let names = (0..<2).map { Keeper(host: $0, number: 7) }
         var (keeper, own, other) = (RegisterKeeper(names[0]), RegisterKeepers(), RegisterKeepers())

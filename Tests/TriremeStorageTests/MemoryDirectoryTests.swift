@@ -7,7 +7,9 @@ import TriremeStorage
     private let identity = LogIdentity(clusterLow: 1, clusterHigh: 2, replica: ReplicaID(0))
 
     private func start(_ path: String, _ identity: LogIdentity, format: Bool) throws(StorageError) -> Generation {
-        try MemoryDirectory(at: path, identity: identity, epoch: 1, format: format, patienceMilliseconds: 1).generation
+        try MemoryDirectory(
+            at: path, identity: identity, epoch: 1, new: format ? .unnamed : nil, patienceMilliseconds: 1
+        ).generation
     }
     private func code(_ body: () throws(StorageError) -> Generation) -> StorageError.Code? {
         do throws(StorageError) {
@@ -41,7 +43,7 @@ import TriremeStorage
     @Test func twoProcessesCannotHaveIt() throws {
         let directory = TemporaryDirectory()
         let path = "\(directory.path)/replica"
-        let open = try MemoryDirectory(at: path, identity: identity, epoch: 1, format: true)
+        let open = try MemoryDirectory(at: path, identity: identity, epoch: 1, new: .unnamed)
         #expect(code { () throws(StorageError) in try start(path, identity, format: false) } == .locked)
         extendLifetime(open)
     }

@@ -42,7 +42,7 @@ struct SuperblockTests {
         let refusal = found(disk).refusal
         #expect(refusal?.code == .version)
         #expect(
-            refusal?.message.hasPrefix("superblock: it has version 9, and this binary reads up to version 2") == true)
+            refusal?.message.hasPrefix("superblock: it has version 9, and this binary reads up to version 3") == true)
         #expect(copies(disk) == before)
     }
 

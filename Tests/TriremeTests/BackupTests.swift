@@ -49,9 +49,12 @@ import Trireme
             await refusal {
                 try await Replica.restore(old.configuration, id: 0, dataDirectory: new.directory + "/0", from: file)
             }.contains("clusterID"))
-        for format in [true, false] {
-            #expect(await refusal { try await new.start(1, format: format) }.contains("begins with a backup"))
-        }
+        #expect(await refusal { try await new.start(1, format: false) }.contains("begins with a backup"))
+        // With format it waits to join, and never founds that cluster empty.
+        try await new.start(1, format: true)
+        #expect(new.replicas[1]?.host.board.report.readiness == .joining)
+        new.stop(1)
+        try FileManager.default.removeItem(atPath: new.directory + "/1")
         for id in 0..<3 {
             try await Replica.restore(new.configuration, id: id, dataDirectory: "\(new.directory)/\(id)", from: file)
         }

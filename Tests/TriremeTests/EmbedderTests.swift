@@ -110,7 +110,7 @@ private final class Counter: PartitionedStateMachine {
         }
         let new = await refusal { _ = try await start(Counter()) }
         #expect(new?.message.hasPrefix("data directory \(directory): ") == true)
-        #expect(new?.message.contains("once with format: true") == true && new?.message.contains("--join") == false)
+        #expect(new?.message.contains("it with format: true") == true && new?.message.contains("--join") == false)
 
         let replica = try await start(format: true, Misbehaving(newestVersion: 2))
         #expect(await refusal { _ = try await start(Counter()) }?.code == .locked)
@@ -157,9 +157,9 @@ private final class Counter: PartitionedStateMachine {
         let error = await #expect(throws: TriremeError.self) {
             _ = try await Replica(cluster.configuration, id: 0, dataDirectory: path, stateMachine: Counter())
         }
-        #expect(error?.message.contains(path) == true && error?.message.contains("once with format: true") == true)
+        #expect(error?.message.contains(path) == true && error?.message.contains("it with format: true") == true)
         let forC = error?.sentence.worded(.c).text
-        #expect(forC?.contains(path) == true && forC?.contains("once with TRIREME_FORMAT") == true)
+        #expect(forC?.contains(path) == true && forC?.contains("it with TRIREME_FORMAT") == true)
     }
 
     // MARK: Comforts

@@ -69,11 +69,13 @@ import Trireme
         #expect(try await learner.submit([0]) == [4])
         #expect(!learner.metrics.flatMap(\.samples).contains { $0.labels.contains(.init("member", "0")) })
 
-        let founding = await #expect(throws: TriremeError.self) {
-            try await Replica(
-                learner.configurationInForce, id: 1, dataDirectory: "\(cluster.directory)/new", format: true,
-                stateMachine: Counter())
-        }
-        #expect(founding?.message.contains("cannot found") == true)
+        // The file of a cluster that has changed its members founds nothing, even where it is the only one to run.
+        let file: Configuration = learner.configurationInForce
+        var other = file
+        (other.clusterID, other.group.port) = (.random(), file.group.port + 10)
+        let empty = try await Replica(
+            other, id: 1, dataDirectory: "\(cluster.directory)/new", format: true, stateMachine: Counter())
+        #expect(empty.host.board.report.readiness == .joining)
+        empty.stop()
     }
 }

@@ -28,7 +28,11 @@ import Trireme
         beside.group.port += 10
         #expect(await code { try await open(beside) } == .locked)
         cluster.stop(0)
-        #expect(await code { try await cluster.start(0, format: true) } == .dataDirectory)
+        let rejoining = await code {
+            _ = try await Replica(
+                cluster.configuration, id: 0, dataDirectory: directory, joins: true, stateMachine: Ledger())
+        }
+        #expect(rejoining == .dataDirectory)
         var foreign = cluster.configuration
         foreign.clusterID = .random()
         #expect(await code { try await open(foreign) } == .wrongCluster)

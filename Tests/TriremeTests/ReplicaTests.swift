@@ -224,7 +224,9 @@ private func balance(_ reply: [UInt8]) -> Int64 {
         let replica = cluster.replicas[0]!
         await #expect(throws: TriremeError.self) { try await replica.submit([UInt8](repeating: 0, count: 17 << 20)) }
         cluster.stop(0)
-        await #expect(throws: TriremeError.self) { try await cluster.start(0, format: true) }  // Already formatted.
+        // The same call restarts a used directory.
+        try await cluster.start(0, format: true)
+        cluster.stop(0)
         var foreign = cluster.configuration
         foreign.clusterID = .random()
         await #expect(throws: TriremeError.self) {

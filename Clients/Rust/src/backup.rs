@@ -88,7 +88,7 @@ pub fn verify_backup(file: &BackupFile) -> Result<BackupSummary, Error> {
     BackupSummary::of(|summary, error| unsafe { trireme_verify_backup(&file, summary, error) })
 }
 
-/// Makes the directory of a member of a new cluster. Call it for every member, and then open them without `format`.
+/// Makes the directory of a member of a new cluster. Call it for every member, and then open all of them.
 pub fn restore(options: Options, file: &BackupFile) -> Result<(), Error> {
     let (hooks, mut strings) = (Hooks::without_machine(options), Strings::default());
     let (options, file) = (hooks.raw(&mut strings)?, file.raw(&mut strings)?);

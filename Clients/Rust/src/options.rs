@@ -20,7 +20,7 @@ pub struct Options {
     pub cluster_json: Option<String>,
     pub id: u32,
     pub directory: PathBuf,
-    /// Prepares an absent or empty directory for a founder of a new cluster.
+    /// Prepares the directory if it is absent or empty, and then joins the cluster or founds it. Any start may set it.
     pub format: bool,
     /// Prepares it for a member that was added or replaced, or that has lost its data.
     pub join: bool,

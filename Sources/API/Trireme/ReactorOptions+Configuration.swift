@@ -10,11 +10,10 @@ import TriremeTransport
 
 extension ReactorOptions {
     init(
-        _ configuration: Configuration, replica: Int, dataDirectory: String, format: Bool, countersPath: String?,
+        _ configuration: Configuration, replica: Int, dataDirectory: String, countersPath: String?,
         newestVersion: Int = 1, placement: Placement? = nil, replicasHere: Int? = nil, logger: Logger
     ) throws(TriremeError) {
         let quorums = try configuration.validatedQuorums()
-        if format { try configuration.checkFounds() }
         let written = configuration.member(replica)
         let configuration = try configuration.resolved(for: replica)
         let members = configuration.members.count
@@ -76,8 +75,7 @@ extension ReactorOptions {
             retainedBatches: isDurable ? 16 : retainedBytes / Limits.batchBytesMaximum,
             // A third of the log, so that two snapshots back fit beside what is being written.
             snapshotBytes: isDurable ? geometry.totalBytes / 3 : UInt64(Self.memoryRetentionBytes),
-            // Without a disk every start but the first of all has forgotten its promises; only the operator's word tells (§9).
-            isForgetful: !isDurable && !format, seed: trm_realtime_nanoseconds() &+ UInt64(replica))
+            isForgetful: false, seed: .random(in: 0 ... .max))
         // A cluster of one or two may grow while this replica runs.
         engine.bufferedLanes = max(members, 3)
         // Two members have one link between them.
@@ -89,6 +87,7 @@ extension ReactorOptions {
             case .on: .on
             case .automatic: .automatic
             }
+        engine.sightingNanoseconds = 250_000_000
         engine.catchUpPercent = configuration.catchUpPercent
         engine.waitsForSlowMembers = configuration.waitsForSlowMembers
         engine.refusesWhenDiverged = configuration.onDivergence == .refuse || configuration.alwaysRefusesOnDivergence
@@ -136,7 +135,6 @@ extension ReactorOptions {
                 clusterLow: configuration.clusterID.low, clusterHigh: configuration.clusterID.high,
                 replica: ReplicaID(replica)),
             geometry: geometry, logOptions: LogOptions(), isDurable: isDurable, dataDirectory: dataDirectory,
-            format: format,
             placement: placement ?? Placement(), countersPath: countersPath)
         machineWarnings = interface.warnings(configuration)
         if placement == nil {

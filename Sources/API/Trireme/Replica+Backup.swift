@@ -176,8 +176,8 @@ extension Replica {
         }
     }
 
-    /// Makes the data directory of a member of a new cluster, which begins with the state of a backup. Call it for every member, with the same file, before
-    /// any of them starts; then start them without `format`.
+    /// Makes the data directory of a member of a new cluster, which begins with the state of a backup. Call it for every member, with the same file, and
+    /// then start them. The cluster serves once all of them run.
     ///
     /// - Parameters:
     ///   - configuration: of the new cluster: with as many `partitions` as the old one had, and a `clusterID` that belongs to the backup:
@@ -309,8 +309,9 @@ extension ReplicaHost {
                 "durability is \"memory\", and a backup is restored to a disk: set it to \"disk\" in the new \(.clusterFile)"
             )
         }
+        try configuration.checkFounds()
         let options = try ReactorOptions(
-            configuration, replica: replica, dataDirectory: dataDirectory, format: true, countersPath: nil,
+            configuration, replica: replica, dataDirectory: dataDirectory, countersPath: nil,
             newestVersion: 1, replicasHere: nil, logger: Logger(label: "trireme"))
         do {
             return try Backup.restore(

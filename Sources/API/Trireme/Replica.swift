@@ -29,10 +29,10 @@ public final class Replica: Sendable {
     ///   - configuration: the same at every replica.
     ///   - id: which of its members this is.
     ///   - dataDirectory: this replica's own; locked while it runs. A relative path counts from the present working directory.
-    ///   - format: the operator's word that this identity is new: an absent or empty directory is prepared. Without it an
-    ///     unformatted directory is refused, since a lost directory is amnesia and not a fresh start (PROTOCOL §9).
-    ///   - joins: the operator's word that this member was added to a running cluster, or that its data is lost: an absent or empty
-    ///     directory is prepared. The replica fetches the state from the others, and its votes count once they have readmitted it.
+    ///   - format: prepares the directory if it is absent or empty, so every start may pass it. The replica then joins the cluster if a
+    ///     member has data, and otherwise founds it once all founders run. Without it an empty directory is refused.
+    ///   - joins: prepares an absent or empty directory, and never founds a cluster. The replica fetches the state from the others, and
+    ///     its votes count once they have readmitted it.
     ///   - stateMachine: in its initial state; restored from the snapshot where there is one. It need not be `Sendable`.
     ///   - logger: takes what an operator should know: who orders, which members are silent, what is wrong and how to fix it. A thread of its own
     ///     calls it, so a slow one delays no command.

@@ -93,7 +93,7 @@ package final class ReplicaHost: Sendable {
             goesOn(StartProgress(readBytes: 0, snapshotBytes: 0))
         }
         var chosen = try ReactorOptions(
-            configuration, replica: replica, dataDirectory: dataDirectory, format: format, countersPath: countersPath,
+            configuration, replica: replica, dataDirectory: dataDirectory, countersPath: countersPath,
             newestVersion: machine.newestVersion, placement: placement, replicasHere: replicasHere, logger: logger)
         let log = try ReplicaLog(logger, wording: wording, threadPrefix: chosen.threadPrefix)
         // What the start has to say comes before its result.
@@ -102,19 +102,19 @@ package final class ReplicaHost: Sendable {
         chosen.network.keys = keys?.ring
         try checkFileSystem(
             configuration, dataDirectory: dataDirectory, logDevice: chosen.logDevice, logger: log.relayed)
-        if !joins, let refusal = chosen.identity.refusalOfEmptyStart(at: dataDirectory, format: format) {
-            throw TriremeError(RuntimeError(refusal))
-        }
+        chosen.newHistory = try newHistory(
+            in: dataDirectory, format: format, joins: joins, configuration, identity: chosen.identity)
         try OutgrownMark(in: dataDirectory).check()
         var schemas =
             isWitness ? SchemaSettings() : try SchemaSettings(for: machine, configuration, directory: dataDirectory)
-        chosen.joins = joins
         chosen.diskDelayNanoseconds = diskDelayNanoseconds
         let shard: Int? = configuration.share?.shard
         let hold = try UpgradeHold(in: dataDirectory, ofDirectory: shard.flatMap { keeping?.heldVersion(ofShard: $0) })
         chosen.engine.heldVersion = isWitness ? nil : hold.version
         chosen.beforeVoting = beforeVoting
-        let mayBeOldCopy: Bool = chosen.isDurable && !joins && !format
+        let mayBeOldCopy: Bool = chosen.isDurable && chosen.newHistory == nil
+        let origin = DirectoryOrigin(in: dataDirectory, votes: "superblock")
+        chosen.engine.core.isCopied = mayBeOldCopy && origin.isCopied
         if mayBeOldCopy, let keeping { chosen.onOldCopy = { keeping.noteOldCopy() } }
         let place = "placement: \(chosen.placement.sentence), members through \(chosen.network.interface)"
         for warning in chosen.machineWarnings { log.tell(.warning(warning)) }
@@ -214,12 +214,14 @@ package final class ReplicaHost: Sendable {
             }
             try reactor.start(whileTrue: goesOn)
             log.tell(.info(place))
+            if options.isDurable, !options.engine.core.isCopied { origin.claim() }
             life.started()
             let keeper = AddressKeeper(
                 reactor, entries: (0..<Limits.members).map { configuration.member($0)?.address ?? "" })
             let card = options.busyPollMicroseconds > 0 ? [Chore("trireme-card") { reactor.reviewCard() }] : []
+            let claim = options.engine.core.isCopied ? [Self.claim(origin, after: reactor)] : []
             let chores =
-                card + [
+                card + claim + [
                     Chore("trireme-addresses") { if !reactor.hasEnded { keeper.review() } }, watching,
                     Chore("trireme-files") { fileGuard.review(reactor) },
                 ]
@@ -233,6 +235,29 @@ package final class ReplicaHost: Sendable {
             relay.close()
             log.close()
             throw TriremeError(error)
+        }
+    }
+
+    /// The history with which a start makes its directory; `nil` where it opens one.
+    private static func newHistory(
+        in path: String, format: Bool, joins: Bool, _ configuration: Configuration, identity: LogIdentity
+    ) throws(TriremeError) -> ClusterHistory? {
+        guard !joins else { return ClusterHistory(.joining) }
+        guard format else {
+            if let refusal = identity.refusalOfEmptyStart(at: path) { throw TriremeError(RuntimeError(refusal)) }
+            return nil
+        }
+        guard (try? DirectoryStage(of: path))?.isFormatted != true else { return nil }
+        // ◆ Such a cluster never begins empty: it has changed its members, or it begins with a backup.
+        return ClusterHistory(configuration.founded != nil || identity.beginsWithBackup ? .joining : .empty)
+    }
+
+    /// A copied directory becomes the original once the members have checked it.
+    private static func claim(_ origin: DirectoryOrigin, after reactor: Reactor) -> Chore {
+        let isClaimed = Atomic(false)
+        return Chore("trireme-origin") {
+            guard !reactor.hasEnded, !reactor.board.report.isInDoubt else { return }
+            if !isClaimed.exchange(true, ordering: .relaxed) { origin.claim() }
         }
     }
 

@@ -21,6 +21,8 @@ package final class KeeperCalls {
     private static let roundTripMaximum: UInt64 = 1_000_000
 
     package private(set) var keepers: RegisterKeepers = RegisterKeepers()
+    /// Whether a question needs every keeper's answer. Where several files may be old copies, any majority could lack the newest vote ◆.
+    package var needsAll: Bool = false
     /// When ``tick()`` is due; the maximum while nothing is open.
     package private(set) var alarm: UInt64 = .max
     var random: CoreRandom
@@ -59,6 +61,10 @@ package final class KeeperCalls {
         calls[id]?.silent = []
         calls[id]?.dueAt = .max
         calls[id]?.begin = {}
+    }
+    /// Who has to answer, of these keepers.
+    func quorum(of keepers: RegisterKeepers) -> KeeperQuorum {
+        needsAll ? KeeperQuorum(majoritiesOf: (keepers.present + keepers.next).map { [$0] }) : keepers.quorum
     }
     func close(_ id: ID) { calls[id] = nil }
     /// Ends a call as its timeout would.

@@ -74,7 +74,7 @@ package final class RegisterProposer {
     /// It writes nothing while a quorum agrees, so readers do not disturb a holder.
     private func query(_ operation: Operation, isOfSweep: Bool) {
         let keepers = calls.keepers
-        var (round, ballots) = (Round(keepers.quorum), [Keeper: RegisterBallot?]())
+        var (round, ballots) = (Round(calls.quorum(of: keepers)), [Keeper: RegisterBallot?]())
         func found(_ vote: RegisterVote?) {
             finish(operation, .success(Register.Outcome(isApplied: false, register: vote?.value.register)))
         }
@@ -117,7 +117,7 @@ package final class RegisterProposer {
         highestRound = max(highestRound &+ 1, wallClock())
         let keepers = calls.keepers
         let ballot = RegisterBallot(epoch: keepers.epoch, round: highestRound, salt: operation.rank.salt)
-        var (round, isFull) = (Round(keepers.quorum), true)
+        var (round, isFull) = (Round(calls.quorum(of: keepers)), true)
         let hold = UInt32(calls.roundTrip * 5 / 4 + 2_000)
         calls.ask(.prepare(ballot, ticket: operation.rank.ticket, holdMicroseconds: hold), for: operation.id) {
             [self] keeper, answer in
@@ -191,7 +191,7 @@ package final class RegisterProposer {
         _ vote: RegisterVote, for operation: Operation, refused: @escaping () -> Void, decided: @escaping () -> Void
     ) {
         precondition(vote.ballot.epoch == calls.keepers.epoch, "a ballot is proposed in another epoch than its own")
-        var round = Round(calls.keepers.quorum)
+        var round = Round(calls.quorum(of: calls.keepers))
         calls.ask(.accept(vote.ballot, vote.value), for: operation.id) { [self] keeper, answer in
             switch answer {
             case .accepted:

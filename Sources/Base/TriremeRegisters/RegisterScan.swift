@@ -33,7 +33,9 @@ package final class RegisterScan {
             calls.ask(.list(withValues: false), for: id) { [self] keeper, answer in
                 guard case .page(let page) = answer, keepers.present.contains(keeper) else { return }
                 pages[keeper] = page
-                guard KeeperQuorum(majoritiesOf: [keepers.present]).isMet(by: pages.keys) else { return }
+                guard KeeperQuorum(majoritiesOf: [keepers.present]).isMet(by: pages.keys),
+                    !calls.needsAll || pages.count == keepers.present.count
+                else { return }
                 calls.close(id)
                 read(Array(pages.values), keepers, isSweep: isSweep)
             }

@@ -13,8 +13,8 @@ public enum Advice {
         + "If it is the only member, back up and restore instead"
     /// Of a member whose data directory cannot be used any more: the end of a sentence.
     public static let lostDirectory: Sentence =
-        "if its data cannot be brought back, empty the directory and start this member once with \(.join), never with \(.format): it would vote "
-        + "again without knowing what it has promised. Keep a copy of what is left until its votes count again, since that needs the other "
+        "if its data cannot be brought back, empty the directory and start this member with \(.join). "
+        + "Keep a copy of what is left until its votes count again, since that needs the other "
         + "members' data. If no other member has the data, restore a backup instead"
 
     /// Why a replica ends whose seat is vacant.

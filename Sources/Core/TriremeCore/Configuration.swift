@@ -90,6 +90,8 @@ public struct CoreConfiguration: Sendable {
     public var sequencerPolicy = SequencerPolicy.anywhere
     /// The operator's word to a replica that is alone: it goes on without commands that its disk has lost.
     public var skipsLost = false
+    /// The data directory's files are not the ones that were written, so they may be an old copy (PROTOCOL §9, copies).
+    public var isCopied: Bool = false
     /// What this program speaks and executes, and what of it the others are told: less, where the operator holds it back (PROTOCOL §10).
     public var knows = Versions(level: Versions.newestLevel, machine: 1)
     public var offers = Versions.first

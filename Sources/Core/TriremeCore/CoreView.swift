@@ -66,6 +66,8 @@ protocol CoreView: ~Copyable {
     var isForgetful: Bool { get }
     var isQuorumLost: Bool { get }
     var isUnanswered: Bool { get }
+    var awaitedByCopy: MemberSet { get }
+    var sightings: Sightings { get }
     var isIndispensable: Bool { get }
     var bindsAlone: Bool { get }
     func isAhead(_ batch: BatchDescriptor) -> Bool
@@ -93,6 +95,7 @@ protocol CoreInput: ~Copyable {
     mutating func recover(_ batch: BatchDescriptor) -> Bool
     mutating func recover(_ item: @_addressable LogItem)
     mutating func recover(covered members: @_addressable Membership)
+    mutating func recover(_ sightings: @_addressable Sightings)
     mutating func lackSnapshot()
     mutating func becomeForgetful()
     mutating func takeVotesAsDecided()

@@ -63,6 +63,16 @@ public enum DatagramKind: UInt8, Sendable, CaseIterable {
     /// A member that catches up reports to its donor, and the donor paces the origins. The engine takes both (PROTOCOL §8).
     case catchUpPull = 45
     case catchUpPace = 46
+    /// A replica without a history asks for one, and the answer. The engine takes both (PROTOCOL §9, founding).
+    case founding = 47
+
+    /// Whether replicas of different histories accept it from each other. Such a message changes nothing in the core.
+    public var crossesHistories: Bool {
+        switch self {
+        case .founding, .greeting, .probe, .probeReply, .pathQuestion, .pathAnswer: true
+        default: false
+        }
+    }
 }
 
 /// Made for each datagram, so the rare large ones lie elsewhere.

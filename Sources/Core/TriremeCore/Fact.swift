@@ -75,4 +75,6 @@ public enum Fact {
     case logIsAlone(Bool)
     /// Another replica offers a snapshot of these versions, so they are in force.
     case offeredSnapshot(Versions)
+    /// A replica with a new directory joins a history that exists, under this generation. The core has had no tick and no message yet.
+    case joins(as: Generation)
 }

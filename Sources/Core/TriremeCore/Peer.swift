@@ -62,11 +62,17 @@ struct Peer {
         self = Peer()
         (startedAs, self.closed) = (start, closed)
     }
+    /// What all its incarnations have reported as durable, the latest one too.
+    func told(members: Int) -> Memory {
+        var told = memory
+        if isStatusCurrent { told.join(status, members: members) }
+        if !votes.isEmpty { told.generation = max(told.generation, startedAs) }
+        told.votes.join(votes)
+        return told
+    }
     @inline(never)
     private mutating func supersede(by start: Generation, members: Int) {
-        if isStatusCurrent { memory.join(status, members: members) }
-        if !votes.isEmpty { memory.generation = max(memory.generation, startedAs) }
-        memory.votes.join(votes)
+        memory = told(members: members)
         votes = .none
         status.votes = .none
         status.marks.clear()

@@ -112,6 +112,14 @@ extension ReplicaCore {
         }
     }
 
+    /// How far an earlier start has seen the others. After the log, since an epoch may have closed the incarnation that was seen.
+    public mutating func recover(_ sightings: @_addressable Sightings) {
+        for member in membership.others
+        where sightings.members[member.index].generation >= epochs.current.seats[member.index].since {
+            peers[member.index].memory = sightings.members[member.index].memory
+        }
+    }
+
     private mutating func recoverPromise(_ ballot: Ballot) { if ballot > acceptor.promise { raisePromise(to: ballot) } }
 
     mutating func recoverCommit(_ slot: UInt64, _ entry: @_addressable Entry) {

@@ -74,7 +74,7 @@ public struct ReplicaCore: ~Copyable {
         windowSlots: Int = Limits.votingWindowSlots
     ) {
         self.configuration = configuration
-        recalling = Recalling(isForgetful: isForgetful)
+        recalling = Recalling(isForgetful: isForgetful, isInDoubt: configuration.isCopied)
         epochs = Epochs(founding: configuration)
         quorumCache = QuorumCache(founding: configuration.quorums)
         clock = AgreedClock(configuration)
@@ -194,6 +194,7 @@ public struct ReplicaCore: ~Copyable {
         case .logIsDamaged: suspendVotes()
         case .logIsAlone(let isAlone): epochs.isLogAlone = isAlone
         case .offeredSnapshot(let versions): awaitNote(of: versions)
+        case .joins(let generation): join(as: generation)
         }
     }
 
@@ -341,7 +342,7 @@ public struct ReplicaCore: ~Copyable {
             if reading.lacking.contains(me) { tellClock(to: .one(from), into: &effects) }
         case .batch, .fragment, .probe, .probeReply, .rateAdvice, .pathQuestion, .pathAnswer, .repair, .snapshotRequest,
             .snapshotOffer, .snapshotPull, .digests, .introduction, .greeting, .feedPull, .feedPiece, .receipt,
-            .slowLinks, .loneBatch, .catchUpPull, .catchUpPace:
+            .slowLinks, .loneBatch, .catchUpPull, .catchUpPace, .founding:
             break
         }
     }

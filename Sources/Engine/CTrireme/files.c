@@ -145,6 +145,13 @@ int trm_directory_sync(const char *path) {
 
 int trm_file_sync(int descriptor) { return TRM_CALL(file_sync, fsync(descriptor)) < 0 ? -errno : 0; }
 
+uint64_t trm_file_identity(const char *path) {
+    struct statx found;
+    if (statx(AT_FDCWD, path, 0, STATX_BTIME | STATX_INO, &found) < 0) return 0;
+    if (!(found.stx_mask & STATX_BTIME)) return found.stx_ino;
+    return (uint64_t)found.stx_btime.tv_sec * 1000000000u + found.stx_btime.tv_nsec;
+}
+
 int64_t trm_file_read(int descriptor, void *to, size_t bytes, uint64_t offset) {
     for (;;) {
         ssize_t count = TRM_TRANSFER(file_read, pread, descriptor, to, bytes, (off_t)offset);

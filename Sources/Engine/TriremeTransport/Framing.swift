@@ -68,6 +68,16 @@ public struct Framing: ~Copyable {
         get { origin.level }
         set { origin.level = newValue }
     }
+    /// See ``Network/history``.
+    public var history: UInt64? {
+        get { verifier.history }
+        set {
+            verifier.history = newValue
+            origin.cluster = verifier.expected
+        }
+    }
+    /// See ``Network/lastHistory``.
+    public private(set) var lastHistory: UInt64 = 0
     /// The addresses from which members' datagrams are accepted.
     public var addresses: MemberAddresses {
         get { verifier.addresses }
@@ -241,6 +251,9 @@ public struct Framing: ~Copyable {
     ) -> (message: Message, bytes: Int) {
         let (bytes, view) = (datagram.baseAddress!, UnsafeRawBufferPointer(datagram))
         let count = DatagramHeader.messageBytes(view.bytes)
+        if verifier.history == nil {
+            lastHistory = verifier.origin.cluster.history(in: DatagramHeader(reading: view.bytes).cluster) ?? 0
+        }
         switch verifier.verify(bytes, count: count, from: source) {
         case .control(let kind, let from, let bodyBytes):
             let body = UnsafeRawBufferPointer(start: bytes + Limits.datagramHeaderBytes, count: bodyBytes)

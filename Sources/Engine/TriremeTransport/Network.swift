@@ -22,6 +22,10 @@ public protocol Network: ~Copyable {
     mutating func takeBuffer() -> UInt32?
     /// The level in which datagrams leave from now on: a program that does not know it refuses them (PROTOCOL §10).
     var level: UInt8 { get set }
+    /// The history that datagrams name, and have to name (PROTOCOL §9, founding). While it is `nil`, those of every history arrive.
+    var history: UInt64? { get set }
+    /// While ``history`` is `nil`: the history that the last control message has named.
+    var lastHistory: UInt64 { get }
     /// Whether batches are about to be lost for want of provided buffers: the engine then gives up what it only keeps.
     var wantsBuffers: Bool { get }
     /// Whether a batch that is sealed now would wait here: a link is full. The engine then lets it grow instead, and does not

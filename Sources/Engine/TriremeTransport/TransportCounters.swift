@@ -32,6 +32,8 @@ public enum Refusal: Int, CaseIterable, Sendable {
     case replay
     /// Forged, changed, or encrypted with another secret of the same number.
     case authentication
+    /// Of another founding under the same clusterID.
+    case history
 
     /// What a counter of such datagrams says.
     public var sentence: String {
@@ -57,6 +59,7 @@ public enum Refusal: Int, CaseIterable, Sendable {
         case .replay:
             "Datagrams refused: accepted before, or too old. A network that duplicates datagrams raises it, too."
         case .authentication: "Datagrams refused: forged, changed, or encrypted with a wrong key."
+        case .history: "Datagrams refused: of another history, which was founded with the same clusterID."
         }
     }
 }
@@ -119,7 +122,7 @@ public struct TransportCounters: Sendable {
     public var multicastLosses: UInt64 = 0
     /// Times that groups were joined anew, since members were heard by unicast only.
     public var groupsRejoined: UInt64 = 0
-    public var refusals: InlineArray<18, UInt64> = InlineArray(repeating: 0)
+    public var refusals: InlineArray<19, UInt64> = InlineArray(repeating: 0)
 
     public init() {}
 

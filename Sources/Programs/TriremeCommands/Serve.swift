@@ -22,10 +22,10 @@ struct Serve: ParsableCommand {
             gives this member, each command after it was executed in order. Ends on Ctrl-C or SIGTERM. `trireme status DIR` \
             shows what it does. SIGHUP reads the files again that keyFile, usersFile and tls name.
 
-            Use --format for the first start of a new member, and repeat an interrupted first start with it. Never use it for a \
-            member that has run before: a replica that has lost its directory has also forgotten its votes. Start that one once with \
-            --join: it fetches the state from the others, and its votes count once they have readmitted it. Without \
-            either an empty directory is refused.
+            With --format, one command line serves every start. It restarts a used directory. In an empty one it joins the cluster \
+            if a member has data: it fetches the state, and its votes count once the others have readmitted it. If all founders run \
+            and are empty, it founds the cluster. Without --format or --join an empty directory is refused, since its volume may not \
+            be mounted.
 
             After `trireme member add`, start the new machine with --join and the admin address of any member. It fetches the cluster \
             file, and keeps it in its directory: later starts need only --data.
@@ -41,7 +41,7 @@ struct Serve: ParsableCommand {
     var replica: Int?
     @Option(help: ArgumentHelp("This replica's directory.", valueName: "dir"))
     var data: String
-    @Flag(help: "Prepare an absent or empty directory for a new replica.")
+    @Flag(help: "Prepare the directory if it is absent or empty, and then join the cluster or found it.")
     var format = false
     @Flag(
         help: "Prepare an absent or empty directory for a member that was added, or that has lost its data."
@@ -82,7 +82,6 @@ struct Serve: ParsableCommand {
                     "\(member.source) has operable, so its cluster runs an embedded service, and not the key-value store: start that service "
                         + "here, or take the setting out of a key-value cluster's file")
             }
-            if format { try member.configuration.checkFounds(host: member.id) }
             try host.check(member)
             var isStopped: Bool = false
             func goesOn() -> Bool {
@@ -109,7 +108,7 @@ struct Serve: ParsableCommand {
     func validate() throws {
         guard !format || !join else {
             throw ValidationError(
-                "--format is for a member that has never run, --join for one that has: give one of them")
+                "--format may found a cluster, and --join never does: give one of them")
         }
         guard let joinAddress else {
             guard !credentials.isEmpty else { return }
@@ -130,7 +129,7 @@ struct Serve: ParsableCommand {
         let mayRepeat = joinAddress != nil || (join && ServedMember.isKept(in: data))
         let hasRun =
             try mayRepeat
-            && (HostDirectory.record(at: data) != nil || [.founded, .memory].contains(DirectoryStage(of: data)))
+            && (HostDirectory.record(at: data) != nil || DirectoryStage(of: data).isFormatted)
         var member =
             if let joinAddress, !hasRun || !ServedMember.isKept(in: data) {
                 try ServedMember(joining: joinAddress, id: replica, bindAddress: own.bindAddress, credentials)
@@ -278,7 +277,8 @@ struct Serve: ParsableCommand {
     private func warn(_ configuration: Configuration) {
         guard configuration.durability == .memory else { return }
         Announcer.warn(
-            format
+            format && (try? DirectoryStage(of: data))?.isFormatted != true
+                && (try? HostDirectory.record(at: data)) == nil
                 ? "durability is memory: acknowledged commands are in the memory of a quorum of replicas and on no disk; if all of these replicas end, the commands are lost"
                 : "durability is memory, so this replica lost its promises and votes when it ended: its votes do not count yet; \(Advice.forgottenMember.text)"
         )

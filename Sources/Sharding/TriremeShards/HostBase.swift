@@ -14,7 +14,7 @@ package final class HostBase: Sendable {
     let store: DirectoryStore
     let proposer: DirectoryProposer
     let registers: RegisterNode
-    /// The operator has said that this host may have lost data, and it had no directory.
+    /// The start allows that this host has lost data, and it had no directory.
     private let mayRejoin: Bool
     /// Where the first directory that it has got knows another incarnation of it: the shards that the directory gave it then.
     private let lostShards: Mutex<[Int]??> = Mutex(nil)
@@ -81,7 +81,7 @@ package final class HostBase: Sendable {
         (id, self.configuration, self.dataDirectory) = (host, configuration, dataDirectory)
         (self.store, self.network, proposer) = (store, network, DirectoryProposer(host: host, store, network))
         (self.registers, keepers) = (registers, HostKeepers(store, proposer, registers, network, oldCopy))
-        mayRejoin = joins && store.directory == nil
+        mayRejoin = (joins || format) && store.directory == nil
         supervisor = ShardSupervisor(directory, listeners: listeners, callersAreRemote: isDaemon)
         steering = ClientSteering(host: host, network, supervisor)
         steering.follow(store.directory)
@@ -96,7 +96,7 @@ package final class HostBase: Sendable {
         registers.stop()
     }
 
-    /// `nil` unless this host was started to join, has lost its data directory, and knows that by now.
+    /// `nil` unless this host was started to format or to join, has lost its data directory, and knows that by now.
     var rejoinedShards: [Int]? {
         guard mayRejoin, let directory = store.directory else { return nil }
         return lostShards.withLock { lost in
@@ -113,8 +113,10 @@ package final class HostBase: Sendable {
             !supervisor.hasStarted(shard)
         else { return nil }
         let founder = directory.records.founders[shard]?.first { $0.host == id }
-        // ◆ Another incarnation of this host may have voted in the shard.
-        if founder?.number == store.incarnation, known.founded == nil { return .found }
+        // ◆ Another incarnation of this host may have voted in the shard. Only other founders could tell its replica so.
+        if let founder, known.founded == nil, founder.number == store.incarnation || known.members.count > 1 {
+            return .found
+        }
         let arrives = directory.records.replacements.contains {
             $0.shard == shard && $0.arriving == id && !$0.isCancelled
         }

@@ -15,7 +15,7 @@ final class LocalShards: HostRunner {
     init(_ start: HostStart, starting: @escaping ShardStart.Starter) async throws(TriremeError) {
         guard !start.format || !start.joins else {
             throw TriremeError(
-                .invalidArgument, "format is for a host that has never run, and joins for one that has: set one of them"
+                .invalidArgument, "format may found a cluster, and joins never does: set one of them"
             )
         }
         let (parts, base) = try await awayFromTasks {
@@ -46,7 +46,6 @@ final class LocalShards: HostRunner {
         let file = start.configuration
         let present = try HostBase.configuration(from: file, host: start.id, dataDirectory: start.dataDirectory)
         let plan = try HostPlan(present, host: start.id, dataDirectory: start.dataDirectory, isStarting: true)
-        if start.format { try file.checkFounds(host: start.id) }
         let base = try HostBase(
             file, present, plan: plan, dataDirectory: start.dataDirectory, format: start.format, joins: start.joins,
             isDaemon: false

@@ -43,7 +43,7 @@ public final class ShardHost: Sendable {
     ///   - configuration: one with ``Configuration/shards``, the same at all founders. Later the cluster's own directory has the hosts and shards.
     ///   - id: which of its members this is.
     ///   - dataDirectory: the host's own. It also has the shards' directories, unless the member lists ``Configuration/Member/disks``.
-    ///   - format: the operator's word that this host has never run, or that its first start was interrupted.
+    ///   - format: prepares the directory if it is absent or empty, so every start may pass it. Each shard then joins its members, or founds itself with them.
     ///   - joins: the operator's word that each shard with an empty directory is new here, or has lost its data. The others start as usual.
     ///   - user: needed where the cluster has a users file and no key file, and this host uses shards of others.
     ///   - logger: its lines have the shard as metadata.

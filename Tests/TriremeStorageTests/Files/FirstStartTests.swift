@@ -129,7 +129,8 @@ struct FirstStartTests {
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         for name in ["lock", "memory.new"] { try Data().write(to: URL(fileURLWithPath: "\(path)/\(name)")) }
         func open(format: Bool) throws(StorageError) {
-            _ = try MemoryDirectory(at: path, identity: owner, epoch: 1, format: format, patienceMilliseconds: 1)
+            _ = try MemoryDirectory(
+                at: path, identity: owner, epoch: 1, new: format ? .unnamed : nil, patienceMilliseconds: 1)
         }
         #expect(code { () throws(StorageError) in try open(format: false) } == .unformatted)
         try open(format: true)

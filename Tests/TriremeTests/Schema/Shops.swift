@@ -136,7 +136,7 @@ enum Shops {
 extension Shops.Key { static func < (a: Self, b: Self) -> Bool { a.account < b.account } }
 
 extension TestCluster {
-    /// A new cluster that begins with the backup. Only a majority of its members runs.
+    /// A new cluster that begins with the backup. Only a majority of its members runs after the founding.
     static func restored<Service: ReplicatedService & Sendable>(
         from file: String, members: Int = 1, acceptsLoss: Bool = false, as service: Service
     )
@@ -146,11 +146,13 @@ extension TestCluster {
         cluster.configuration.acceptsLossyRestore = acceptsLoss
         try FileManager.default.createDirectory(atPath: cluster.directory, withIntermediateDirectories: true)
         var started: [ServiceReplica<Service>] = []
-        for id in 0...members / 2 {
+        for id in 0..<members {
             try await Replica.restore(
                 cluster.configuration, id: id, dataDirectory: "\(cluster.directory)/\(id)", from: file)
             started.append(try await cluster.start(id, service: service))
         }
+        try await eventually { started.allSatisfy { $0.raw.host.board.report.hasHistory } }
+        for id in members / 2 + 1..<members { cluster.stop(id) }
         return (cluster, started[0])
     }
 

@@ -89,9 +89,9 @@ private struct Market<Command: Release, Since: Release>: TransactionalService {
     }
 
     @Test func anUpgradeCanBeTakenBackUntilItsVersionIsInForce() async throws {
-        // Member 1 keeps the old program, which holds version 2 back.
+        // The other members keep the old program, which holds version 2 back.
         let cluster = TestCluster()
-        for id in 0..<2 { try await cluster.start(id, format: true, service: Shop<First>()) }
+        for id in 0..<3 { try await cluster.start(id, format: true, service: Shop<First>()) }
         cluster.stop(0)
         // Neither attempt binds the next one.
         try await cluster.start(0, service: Shop<Second>())

@@ -48,13 +48,6 @@ extension Configuration {
         }
     }
 
-    /// A host that has only added shards is new to a cluster that runs, so the other shards may have changed.
-    package func checkFounds(host: Int) throws(TriremeError) {
-        let own = shards.filter { $0.seat(of: host) != nil }
-        guard !own.isEmpty, own.allSatisfy(\.ranges.isEmpty) else { return try checkFounds() }
-        for shard in own { try ofShard(shard.id).checkFounds() }
-    }
-
     func checkRangesCanFollow() throws(TriremeError) {
         guard let seconds = rangesFollowSeconds else { return }
         guard (2...86_400).contains(seconds) else {

@@ -35,7 +35,7 @@ int trireme_snapshot(trireme_replica *replica, int32_t timeout_ms, uint64_t *slo
 /* Reads a whole backup, and checks it. `summary` may be NULL. */
 int trireme_verify_backup(const trireme_backup_file *file, trireme_backup_summary *summary, trireme_error *error);
 /* Makes the directory of a member of a new cluster, whose ID is a summary's new_cluster. It uses the options' cluster file, `id` and
- * `directory`. Call it for every member with the same file, and then open them without TRIREME_FORMAT. */
+ * `directory`. Call it for every member with the same file, and then open all of them. */
 int trireme_restore(const trireme_options *options, const trireme_backup_file *file, trireme_error *error);
 
 /* How far one member's directory reaches. Acknowledged commands that only other members have are lost. */

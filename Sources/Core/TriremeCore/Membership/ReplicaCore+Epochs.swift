@@ -196,9 +196,9 @@ extension ReplicaCore {
 
     /// A machine speaks that has no seat any more. Nothing of it counts ◆, and it is told why.
     func tellRemoved(_ kind: DatagramKind, from: ReplicaID, into effects: inout Effects) {
-        guard kind == .status || kind == .recall, from != me, from.index < width, epochs.newest.shape != nil else {
-            return
-        }
+        guard kind == .status || kind == .recall || kind == .founding, from != me, from.index < width,
+            epochs.newest.shape != nil
+        else { return }
         effects.add(.immediate(.members, .one(from)))
     }
 

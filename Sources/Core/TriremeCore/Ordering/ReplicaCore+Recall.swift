@@ -9,6 +9,8 @@ public struct Recalling {
     /// Whether enough of the others have said that they remember nothing which is lost here, so that this start may speak.
     public internal(set) var isProven = false
     public internal(set) var exposure: Exposure?
+    /// The directory was copied. That stays so until every acceptor has answered without exposing it, or until it is readmitted.
+    public internal(set) var isInDoubt: Bool
 
     /// Who has answered, this replica included.
     var answered = MemberSet()
@@ -21,7 +23,7 @@ public struct Recalling {
     var promise = Ballot.none
     var durable = InlineArray<16, Position>(repeating: .empty)
 
-    init(isForgetful: Bool) { mayHaveLostVows = isForgetful }
+    init(isForgetful: Bool, isInDoubt: Bool) { (mayHaveLostVows, self.isInDoubt) = (isForgetful, isInDoubt) }
 }
 
 /// Why a replica stops to act as an acceptor, for its operator.
@@ -64,6 +66,12 @@ extension ReplicaCore {
         for lane in 0..<width { recalling.durable[lane] = lanes.durable(ReplicaID(lane)) }
     }
 
+    /// See ``Fact/joins(as:)``.
+    mutating func join(as joined: Generation) {
+        precondition(recalling.startedAt == nil && joined > generation, "a replica joins after it has spoken")
+        (generation, recalling.mayHaveLostVows) = (joined, true)
+    }
+
     /// How far the log reached in a lane when it was opened.
     public func reached(_ lane: Int) -> Position { recalling.durable[lane] }
 
@@ -74,6 +82,22 @@ extension ReplicaCore {
     public var isUnanswered: Bool {
         !recalling.isProven && recalling.answered.count == 1
             && now - (recalling.startedAt ?? now) > timing.unansweredNanoseconds
+    }
+
+    /// The acceptors whose answers a copied directory still needs ◆. Any one of them may be the only one that has seen what the copy lacks.
+    public var awaitedByCopy: MemberSet {
+        guard recalling.isInDoubt, !recalling.mayHaveLostVows else { return MemberSet() }
+        return epochs.newest.shape(founders: founders).acceptors.intersection(membership.others)
+            .subtracting(recalling.answered)
+    }
+
+    /// How far this replica has seen the others. Its next start recovers that.
+    public var sightings: Sightings {
+        var sightings = Sightings()
+        for member in membership.others {
+            sightings.members[member.index] = Sighting(peers[member.index].told(members: width))
+        }
+        return sightings
     }
 
     /// Asks those that have not answered, and acts once enough have: all, or after a while a `Q2`.
@@ -90,9 +114,10 @@ extension ReplicaCore {
         let wait = max(timing.recallNanoseconds, membership.acceptors.count == 1 ? timing.listenNanoseconds : 0)
         if !recalling.isProven, usedGeneration == nil, fatal == nil,
             membership.quorums.isClassic(recalling.answered), membership.isLatest || recalling.answered.count > 1,
-            isComplete || now - startedAt >= wait, isForgetful || adoptPromise(into: &effects)
+            isComplete || now - startedAt >= wait, awaitedByCopy.isEmpty, isForgetful || adoptPromise(into: &effects)
         {
             recalling.isProven = true
+            if !recalling.mayHaveLostVows { recalling.isInDoubt = false }
             statusDue(in: 0)
         }
         if recalling.isProven, !isForgetful, hasToAdopt { _ = adoptPromise(into: &effects) }
@@ -135,6 +160,8 @@ extension ReplicaCore {
     public func encodeMemory(of member: ReplicaID, asked: Generation, into w: inout WireWriter) {
         let peer = peers + member.index
         var memory = peer.pointee.memory
+        // A sighting may come from the asking incarnation itself, which compares a promise with its log as it was opened.
+        if memory.generation == asked, asked > .zero { memory.promise = .none }
         if peer.pointee.isStatusCurrent, peer.pointee.startedAs != asked {
             memory.join(peer.pointee.status, members: width)
         }

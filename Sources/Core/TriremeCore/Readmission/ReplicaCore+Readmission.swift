@@ -152,7 +152,7 @@ extension ReplicaCore {
     mutating func readmitted() {
         guard readmission.step == .recorded, usedGeneration == nil else { return }
         recalling.mayHaveLostVows = false
-        recalling.exposure = nil
+        (recalling.exposure, recalling.isInDoubt) = (nil, false)
         // All have answered, and have said more than a start asks for.
         recalling.answered = membership.all
         recalling.adopted = .none

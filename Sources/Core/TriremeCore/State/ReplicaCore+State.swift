@@ -254,6 +254,7 @@ extension Recalling {
         w.visit(&mayHaveLostVows)
         gaps.walk(&w)
         w.visit(&isProven)
+        w.visit(&isInDoubt)
         w.visit(&exposure, or: Exposure(sentence: "", usedGeneration: nil)) { $1.walk(&$0) }
         w.visit(&answered)
         w.visit(&adopted)

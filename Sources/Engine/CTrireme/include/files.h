@@ -44,6 +44,10 @@ int trm_directory_sync(const char *path);
 /// Flushes a file's data and metadata. An error is final: never try again. Returns 0 or -errno.
 int trm_file_sync(int descriptor);
 
+/// A number that a copy of the file does not share: its time of birth, or its inode where the file system keeps no such time.
+/// Returns 0 where the file cannot be examined.
+uint64_t trm_file_identity(const char *path);
+
 /// pread, as often as a signal comes between. Returns bytes or -errno.
 int64_t trm_file_read(int descriptor, void *to, size_t bytes, uint64_t offset);
 

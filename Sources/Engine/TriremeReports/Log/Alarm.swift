@@ -9,6 +9,7 @@ public enum Alarm: Hashable, Sendable {
     /// Of this replica itself: a majority has outvoted it.
     case stateDiffers(member: Int)
     case otherClusterID(member: Int)
+    case otherHistory(member: Int)
     case wrongKey(member: Int)
     case fault(member: Int)
     case overload
@@ -18,7 +19,9 @@ public enum Alarm: Hashable, Sendable {
 
     /// All that there can be.
     public static func all(members: Int) -> [Alarm] {
-        let ofMembers: [(Int) -> Alarm] = [stateDiffers, otherClusterID, wrongKey, fault, awaited, faultyLink]
+        let ofMembers: [(Int) -> Alarm] = [
+            stateDiffers, otherClusterID, otherHistory, wrongKey, fault, awaited, faultyLink,
+        ]
         var all = (0..<members).map(wrongClock) + [.clocksInDoubt, .timeLeads]
         for alarm in ofMembers { all += (0..<members).map(alarm) }
         return all + [.overload] + SlowMode.allCases.map(slow)
@@ -32,6 +35,7 @@ public enum Alarm: Hashable, Sendable {
         case .timeLeads: report.timeLeadNanoseconds > 0
         case .stateDiffers(let member): report.members[member].state.differs
         case .otherClusterID(let member): report.members[member].hasOtherClusterID
+        case .otherHistory(let member): report.members[member].hasOtherHistory
         case .wrongKey(let member): report.members[member].keyTrouble != nil
         case .fault(let member): report.members[member].fault != .none
         case .overload: report.isOverloaded
@@ -48,6 +52,10 @@ public enum Alarm: Hashable, Sendable {
             return
                 "member: replica \(member) runs with another clusterID, so its datagrams are dropped. All members need the same file: copy that of the members whose data you want to keep to "
                 + "every host. Move the other members' directories aside, and start those once with \(.join)"
+        case .otherHistory(let member):
+            return
+                "member: replica \(member) has another history: the cluster was founded twice with this clusterID. Both sides keep their data, and drop each other's "
+                + "datagrams. Decide whose data stay. Move the other members' directories aside, and start those with \(.join)"
         case .fault(let member) where report.members[member].fault == .fullLog:
             return
                 "log: \(Self.name(member, report)) takes no commands, since its log is full; check whether its disk is full or stalls, and whether its snapshots fail; otherwise raise \(.segments)"
@@ -135,7 +143,7 @@ public enum Alarm: Hashable, Sendable {
         case .wrongClock(let member):
             let isRight = report.members[member].clockOffsetNanoseconds != nil && !report.members[member].isClockWrong
             return isRight ? "clock: the clock of \(Self.name(member, report)) agrees with the others again" : nil
-        case .otherClusterID, .wrongKey, .fault, .slow, .faultyLink: return nil
+        case .otherClusterID, .otherHistory, .wrongKey, .fault, .slow, .faultyLink: return nil
         case .awaited(let member): return "catch-up: writes no longer wait for \(Self.name(member, report))"
         case .overload: return "overload: over; this replica takes all requests again"
         case .clocksInDoubt: return "clock: the members' clocks give the agreed time again"

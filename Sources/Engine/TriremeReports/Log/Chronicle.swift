@@ -247,7 +247,7 @@ public struct Chronicle {
                 case .overload: (.overload, 0)
                 case .awaited: (.catchUp, Self.pauseNanoseconds)
                 case .slow, .faultyLink: (.slow, Self.pauseNanoseconds)
-                case .fault, .otherClusterID: (.link, Self.pauseNanoseconds)
+                case .fault, .otherClusterID, .otherHistory: (.link, Self.pauseNanoseconds)
                 // Longer than the greetings of two distant members take.
                 case .wrongKey: (.keys, 3 * Self.pauseNanoseconds)
                 case .wrongClock, .clocksInDoubt, .timeLeads: (.clock, Self.pauseNanoseconds)

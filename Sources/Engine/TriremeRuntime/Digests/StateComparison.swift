@@ -67,6 +67,9 @@ package struct StateComparison {
         verdict.firstUnequalSlot = divergedSlot
     }
 
+    /// This replica's start has another generation than it began with.
+    mutating func join(as generation: Generation) { members[me].start = generation }
+
     /// For this replica itself, the ``verdict``.
     package subscript(member: Int) -> Comparison {
         member == me ? verdict : member < members.count ? members[member].comparison : Comparison()

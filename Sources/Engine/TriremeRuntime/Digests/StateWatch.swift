@@ -35,6 +35,9 @@ package struct StateWatch {
         pending.reserveCapacity(16)
     }
 
+    /// The replica has got its generation, before it has told a digest.
+    mutating func join(as generation: Generation) { comparison.join(as: generation) }
+
     /// Whether this replica refuses clients ◆.
     var isRefusing: Bool { settings.refusesWhenDiverged && comparison.verdict.differs }
 

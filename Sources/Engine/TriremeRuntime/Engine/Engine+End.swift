@@ -19,12 +19,13 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     public mutating func end(_ drain: (inout Device) -> Bool) {
         defer { endReads() }
         sayLastStatus()
+        if failure == nil { copies.store(core: core, log: &log) }
         // What is queued becomes durable first, then the record that says so.
         while failure == nil, log.failure == nil {
             log.pump()
             guard drain(&log.device) else { return }
             endReads()
-            guard log.isIdle else { continue }
+            guard log.isIdle, !log.writesSuperblock else { continue }
             guard log.device.isDurable, log.wantsVouching, log.canCarry(Limits.pageBytes) else { return }
             log.vouch()
         }

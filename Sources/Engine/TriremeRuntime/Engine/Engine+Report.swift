@@ -119,6 +119,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             snapshots.pace.isPacking(now: now) || snapshots.pace.writes.isBinding(now: now)
             ? SlowMode.smallLog.rawValue : 0
         (report.awaitedMembers, report.faultyLinks) = (brake.awaited, slowLinks.faulty)
+        (report.isInDoubt, report.hasHistory) = (core.recalling.isInDoubt, search == nil)
         report.knowsMajority = isOutvoted
         report.isRefusing = states.isRefusing
         report.resyncs = states.resync.counts
@@ -208,7 +209,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     private func readiness(knowsSequencer: Bool) -> Readiness {
+        if let search { return search.isJoining ? .joining : .founding }
         if loss.isStopped { return .damaged }
+        if !core.awaitedByCopy.isEmpty { return .copied }
         if !core.recalling.isProven, core.membership.isLatest { return .recalling }
         if states.isRefusing { return states.resync.donors == nil ? .diverged : .needsSnapshot }
         // A replica that catches up sees no new slot decided, so it may suspect a sound sequencer.

@@ -44,6 +44,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func beginRound() {
         if rounds.isByClock {
             noteDisks()
+            copies.turn(now: now, core: core, log: &log, tally: &tally)
             if log.canAppend(batches.largestBatchBytes) || rounds.logHadRoomAt == 0 { rounds.logHadRoomAt = now }
             // The others have to know before they blame an origin's link (``LaneWatch``).
             core.note(.logIsFull(now - rounds.logHadRoomAt > settings.core.timing.stuckNanoseconds / 4))

@@ -65,7 +65,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             turnState.isShort && core.routes.isActive && core.loneSequencer != nil
             && rounds.mayWait(now: now)
         // Timeouts are judged only now that the sockets are read.
-        if turnState.isShort { tally.counters.shortTurns += 1 } else { step(.tick(now: now, wallClock: wallClock)) }
+        if turnState.isShort {
+            tally.counters.shortTurns += 1
+        } else if search == nil || findHistory(wallClock: wallClock) {
+            step(.tick(now: now, wallClock: wallClock))
+        }
         if lone.isOverdue(sequencer: core.sequencer, now: now) { repeatLone() }
         stages.end(.tick, work: 0)
         takeWaiting()
@@ -105,7 +109,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             beginWrites()
             finishWhatIsDone()
         }
-        reads.noteRecovery(core: core, isDurable: log.device.isDurable)
+        if search == nil { reads.noteRecovery(core: core, isDurable: log.device.isDurable) }
         if reads.isActive {
             if reads.hasMany { flush() }
             serveReads()
@@ -124,7 +128,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         stages.occupancy(window: own.inFlight, logQueue: log.recordsQueued)
         if let fatal = core.fatal { failure = EngineFailure(fatal) }
         if let reason = application.failure { failure = EngineFailure(reason) }
-        turnState.coreDueAt = core.nextDue
+        turnState.coreDueAt = search?.dueAt ?? core.nextDue
         turnState.dueAt = nextDue()
         return turnState.dueAt
     }

@@ -5,7 +5,7 @@ import TriremeStorage
 import TriremeTransport
 
 public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>: ~Copyable {
-    public let settings: EngineSettings
+    public internal(set) var settings: EngineSettings
     public var core: ReplicaCore
     public var log: Log<Device>
     public var network: Wire
@@ -14,6 +14,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     public let gateway: any Gateway
     public var stages = StageMeter()
     var tally = Tally()
+
+    /// Set until a new data directory has its history.
+    var search: HistorySearch?
 
     // The turn.
     var now: UInt64 = 0
@@ -45,6 +48,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     public internal(set) var loss = Loss()
     var scrubber: DiskScrubber
     var states: StateWatch
+    var copies: CopyGuard
 
     // Snapshots.
     var snapshots: SnapshotTaker
@@ -93,18 +97,23 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         self.settings = settings
         recovered.finish()
         core = recovered.core
+        core.recover(log.sightings)
+        copies = CopyGuard(settings)
         // The log remembers it, whatever the caller says (PROTOCOL §9 ◆).
         // Damage may hide that the cluster has grown again, so only one that never had others counts as alone.
         let hasHadOthers = log.hasHadOthers || settings.core.members > 1 || log.generation.epoch > settings.core.epoch
         if log.isForgetful, !core.membership.isAlone || hasHadOthers {
             core.becomeForgetful()
         }
+        if log.history.stage == .joining { core.becomeForgetful() }
+        search =
+            log.history.isSettled
+            ? nil : HistorySearch(stored: log.history, restored: log.snapshotDescription, settings)
+        network.history = log.history.isSettled ? log.history.id : nil
         core.note(.logIsAlone(log.isAlone))
         transfer = SnapshotTransfer(
             settings: settings, blockBytes: log.snapshotBlockBytes, files: application.snapshotFiles)
-        bypass = ReplayBypass(
-            isJoiner: log.generation.epoch > settings.core.epoch && !settings.core.isWitness,
-            needsRecent: application.schemaKeeper?.needsRecentSnapshot == true)
+        bypass = ReplayBypass(settings, application: application)
         scrubber = DiskScrubber(roundNanoseconds: settings.scrubNanoseconds, blockBytes: log.snapshotBlockBytes)
         own = OwnLane(settings, isDurable: log.device.isDurable)
         lone = LoneBatches(settings)
@@ -232,7 +241,14 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         case .control(let kind, let from, let body):
             if kind != .loneBatch, kind != .propose, kind != .shortVote { turnState.isShort = false }
             switch kind {
+            case _ where search != nil:
+                search?.take(kind, from: from, body, others: core.membership.others, now: now, network: &network)
             case _ where !core.membership.others.contains(from): step(.message(kind, from: from, body: body))
+            case .founding:
+                guard FoundingMessage.decode(body)?.history.isSettled == false else { return }
+                network.send(.founding, to: from) { [history = log.history] in
+                    FoundingMessage(history).encode(into: &$0)
+                }
             case .loneBatch: receiveLone(body, from: from)
             case .repair:
                 guard let request = BatchRequest.decode(body) else { return }
@@ -259,10 +275,10 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
                 if kind == .status { timeDisk(of: from) }
             }
         case .batch(let batch, let from, let buffer, let frame):
-            if !core.membership.all.contains(from)
+            if search != nil || !core.membership.all.contains(from)
                 || (core.membership.width..<Limits.members).contains(batch.lane.index)
             {
-                // Its sender has left, or this replica does not know of its lane yet.
+                // Its sender has left, or this replica does not know of its history or its lane yet.
                 giveBack(buffer)
             } else if batch.lane.index == Limits.snapshotLane {
                 rounds.isWanted = true

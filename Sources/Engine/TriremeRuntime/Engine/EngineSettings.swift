@@ -71,6 +71,8 @@ public struct EngineSettings: Sendable {
     /// In how long all that the durable snapshot and the log hold is read once, to see whether the disk still has it, in nanoseconds:
     /// a day, which no disk notices.
     public var scrubNanoseconds: UInt64 = 86_400_000_000_000
+    /// How often ``CopyGuard`` looks at the others' progress. It stores progress after 4 to 40 looks. 0: never.
+    public var sightingNanoseconds: UInt64 = 0
 
     /// Batches that threads beside the reactor are given ahead at most: enough that they work on while the reactor is busy, and few enough
     /// that commands wait no longer than they must.

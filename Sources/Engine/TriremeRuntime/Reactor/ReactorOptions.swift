@@ -17,11 +17,8 @@ public struct ReactorOptions: Sendable {
     public var dataDirectory: String
     /// The raw device that holds the log's segments; nil: files in the data directory.
     public var logDevice: String?
-    /// The operator's word that this identity is new.
-    public var format: Bool
-    /// The operator's word that this member has run before and lost its data: it begins anew, and its votes count once the others have
-    /// readmitted it (PROTOCOL §9).
-    public var joins = false
+    /// The start makes the directory, with this history; `nil`: it opens the directory (PROTOCOL §9, founding).
+    public var newHistory: ClusterHistory?
     public var placement: Placement
     /// What is odd about the CPUs or the card, for the log and `trireme status`.
     package var machineWarnings: [String] = []
@@ -52,8 +49,7 @@ public struct ReactorOptions: Sendable {
 
     public init(
         engine: EngineSettings, network: UDPNetworkOptions, identity: LogIdentity, geometry: LogGeometry,
-        logOptions: LogOptions, isDurable: Bool, dataDirectory: String, format: Bool, placement: Placement,
-        countersPath: String?
+        logOptions: LogOptions, isDurable: Bool, dataDirectory: String, placement: Placement, countersPath: String?
     ) {
         self.engine = engine
         self.network = network
@@ -62,7 +58,6 @@ public struct ReactorOptions: Sendable {
         self.logOptions = logOptions
         self.isDurable = isDurable
         self.dataDirectory = dataDirectory
-        self.format = format
         self.placement = placement
         self.countersPath = countersPath
     }

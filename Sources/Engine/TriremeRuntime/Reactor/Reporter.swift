@@ -37,11 +37,12 @@ struct Reporter {
         where report.members[member.index].fault != .unsentBatches {
             report.members[member.index].fault = .narrowPath
         }
+        func isRecent(_ time: UInt64) -> Bool { time > 0 && now < time + Self.otherClusterNanoseconds }
         for member in report.members.indices where report.members[member].role != .vacant {
-            let otherAt = engine.network.otherClusterAt[member]
+            let isSilent: Bool = !report.members[member].isHeard
             report.members[member].address = engine.network.address(of: ReplicaID(member))
-            report.members[member].hasOtherClusterID =
-                otherAt > 0 && now < otherAt + Self.otherClusterNanoseconds && !report.members[member].isHeard
+            report.members[member].hasOtherClusterID = isSilent && isRecent(engine.network.otherClusterAt[member])
+            report.members[member].hasOtherHistory = isSilent && isRecent(engine.network.otherHistoryAt[member])
             let (keys, trouble) = engine.network.keys(of: ReplicaID(member), isHeard: report.members[member].isHeard)
             report.members[member].keys = keys
             report.members[member].keyTrouble = trouble

@@ -13,8 +13,8 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
     var engine: Engine<Device, UDPNetwork>
     private let neighbours: Neighbours
     private var pages: CountersPublisher
-    /// Holds the lock of a shard in memory.
-    private let directory: MemoryDirectory?
+    /// Holds the lock and the history of a shard in memory.
+    private var directory: MemoryDirectory?
     private let reactor: Reactor
     private var reporter: Reporter
     private var lookAt: UInt64 = 0
@@ -60,6 +60,7 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
             throw RuntimeError(
                 neighbours.application.failure == nil ? .ended : .storage(.stateMachine), failure.sentence)
         }
+        if engine.search != nil, try storeHistory() { due = now }
         if engine.hasNotice, let notice = engine.takeNotice() { reactor.options.tell(.warning(notice)) }
         // Housekeeping takes as long as a lone command, so it waits for a turn that no client waits for.
         let isAwaited = engine.turnState.isShort || engine.core.routes.isActive && engine.ownInFlight > 0
@@ -110,6 +111,18 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
     }
 
     // MARK: Beside the turns
+
+    /// Returns whether a shard in memory has stored a record. That blocks, but the shard serves nobody yet.
+    private mutating func storeHistory() throws(RuntimeError) -> Bool {
+        guard let record = engine.unstoredHistory else { return false }
+        do throws(StorageError) {
+            try directory?.store(record.history, as: record.joiningAs ?? engine.settings.generation)
+        } catch {
+            throw RuntimeError(error)
+        }
+        engine.storeHistory()
+        return true
+    }
 
     private mutating func takeRousing(now: UInt64) {
         guard reactor.isRoused.load(ordering: .relaxed), reactor.isRoused.exchange(false, ordering: .acquiring) else {

@@ -50,24 +50,24 @@ final class ShardOpener {
     }
 
     func openOnDisk() throws(RuntimeError) -> Shard<RingDevice> {
-        let engine = try open { joiningEpoch, recovered in
-            try openLog(joiningAs: joiningEpoch, into: &recovered)
-        }
+        let engine = try open { try openLog(into: &$0) }
         return Shard(engine, neighbours, pages: pages.take()!, directory: nil, reactor)
     }
 
     func openInMemory() throws(RuntimeError) -> Shard<MemoryDevice> {
-        let engine = try open { joiningEpoch, _ in
+        let engine = try open { recovered in
             let opened = try MemoryDirectory(
                 at: options.dataDirectory, identity: options.identity, epoch: options.engine.core.epoch,
-                format: options.format, joiningAs: joiningEpoch)
-            let generation = opened.generation
+                new: options.newHistory)
+            let (generation, history) = (opened.generation, opened.history)
+            // An earlier process has taken part, and its promises and votes ended with it (PROTOCOL §9 ◆).
+            if history.isSettled { recovered.core.becomeForgetful() }
             directory = consume opened
             try noteLocked()
             return Log(
                 volatile: MemoryDevice(), identity: options.identity, generation: generation,
-                members: options.engine.core.members, geometry: options.geometry, options: options.logOptions,
-                memory: logMemory)
+                members: options.engine.core.members, history: history, geometry: options.geometry,
+                options: options.logOptions, memory: logMemory)
         }
         return Shard(engine, neighbours, pages: pages.take()!, directory: directory.take(), reactor)
     }
@@ -80,9 +80,8 @@ final class ShardOpener {
     }
 
     private func open<Device: ReactorDevice & ~Copyable>(
-        _ openLog: (_ joiningEpoch: UInt32?, inout RecoveredState) throws -> Log<Device>
+        _ openLog: (inout RecoveredState) throws -> Log<Device>
     ) throws(RuntimeError) -> Engine<Device, UDPNetwork> {
-        let joiningEpoch = options.joins ? try chooseJoiningEpoch() : nil
         let network = try openNetwork(pool: pool)
         if let warning = network.bufferWarning { options.tell(.warning(warning)) }
         var settings = options.engine
@@ -99,7 +98,7 @@ final class ShardOpener {
                 restored: { (bytes, total) throws(StorageError) in
                     restoredBytes += UInt64(bytes)
                     try advance(StartProgress(readBytes: restoredBytes, snapshotBytes: total))
-                }, openLog: { try openLog(joiningEpoch, &$0) })
+                }, openLog: openLog)
         } catch let error as StorageError {
             throw RuntimeError(error)
         } catch {
@@ -150,27 +149,8 @@ final class ShardOpener {
         }
     }
 
-    private func chooseJoiningEpoch() throws(RuntimeError) -> UInt32 {
-        let core = options.engine.core
-        var choice = JoinEpoch(founding: core.epoch)
-        let others = options.network.members.count - 1
-        if others > 0 {
-            let inquiry = try whenPortsAreFree { () throws(TransportError) in try Inquiry(options.network) }
-            choice.ask(inquiry, of: others, core)
-            if choice.answered.isEmpty {
-                options.tell(
-                    .warning(
-                        "join: no other member answers, so this machine's clock alone numbers its incarnations; if the others refuse it as replaced, "
-                            + "empty its directory, and join again while they are up"))
-            }
-        }
-        return choice.epoch(wallClock: trm_realtime_nanoseconds() / 1_000)
-    }
-
-    private func openLog(joiningAs joiningEpoch: UInt32?, into recovered: inout RecoveredState) throws -> Log<
-        RingDevice
-    > {
-        let isNew = options.format || options.joins
+    private func openLog(into recovered: inout RecoveredState) throws -> Log<RingDevice> {
+        let isNew = options.newHistory != nil
         if isNew {
             try DataDirectory.create(
                 at: options.dataDirectory, geometry: options.geometry,
@@ -182,10 +162,10 @@ final class ShardOpener {
             try DataDirectory(
                 at: options.dataDirectory, geometry: options.geometry, owner: owner, logDevice: options.logDevice,
                 tell: { [options] in options.tell(.warning($0)) }), io: options.io)
-        if isNew {
+        if let history = options.newHistory {
             try Log.format(
                 &device, identity: options.identity, geometry: options.geometry, epoch: options.engine.core.epoch,
-                joiningAs: joiningEpoch)
+                history: history)
         }
         try noteLocked()
         options.onFilesOpen(FileWatch(device.directory))

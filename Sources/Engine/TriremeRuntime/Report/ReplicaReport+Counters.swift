@@ -94,7 +94,7 @@ extension ReplicaReport {
         ),
         (
             "member0IsOfOtherCluster",
-            "1 while the member is silent, and datagrams from its address have another clusterID."
+            "1 while the member is silent, and datagrams from its address have another clusterID. 2 while they have another history."
         ),
         (
             "member0Secret",
@@ -175,7 +175,7 @@ extension ReplicaReport {
             body(member.state.lastEqualSlot)
             body(member.state.firstUnequalSlot)
             body(member.isVoting ? 1 : 0)
-            body(member.hasOtherClusterID ? 1 : 0)
+            body(member.hasOtherClusterID ? 1 : member.hasOtherHistory ? 2 : 0)
             body(UInt64(member.keys.inUse))
             body(UInt64(member.keys.oldest))
             body(UInt64(member.keys.newest))
@@ -252,6 +252,7 @@ extension ReplicaReport {
             members[member].isVoting =
                 values[Self.names(ofMember: member)[12]].map { $0 == 1 } ?? members[member].isHeard
             members[member].hasOtherClusterID = found[13] == 1
+            members[member].hasOtherHistory = found[13] == 2
             members[member].keys = MemberKeys(
                 inUse: UInt16(clamping: found[14]), oldest: UInt16(clamping: found[15]),
                 newest: UInt16(clamping: found[16]),

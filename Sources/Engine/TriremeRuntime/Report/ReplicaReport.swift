@@ -54,6 +54,8 @@ public struct ReplicaReport: Sendable, Equatable {
         public var isVoting = false
         /// It is silent, and what comes from its address has another clusterID.
         public var hasOtherClusterID = false
+        /// The same for another history under this clusterID.
+        public var hasOtherHistory: Bool = false
         public var keys: MemberKeys = MemberKeys()
         public var keyTrouble: KeyTrouble?
         public var role: SeatRole = .voter
@@ -185,6 +187,10 @@ public struct ReplicaReport: Sendable, Equatable {
     /// Whether it refuses clients for that, whatever else its readiness says.
     public var isRefusing = false
     public var resyncs = Resync.Counts()
+    /// Whether its directory may still be an old copy. Not in the counters.
+    public var isInDoubt: Bool = false
+    /// Whether it has founded or joined its cluster. Not in the counters.
+    public var hasHistory: Bool = false
     public var schema = SchemaReport()
     /// It lacks held entries that it cannot get now, since its disk is full or a member does not answer.
     public var lacksHeldEntries: Bool = false
@@ -209,7 +215,7 @@ public struct ReplicaReport: Sendable, Equatable {
     /// Of a replica that has not read its log yet.
     public init(starting core: CoreConfiguration) {
         self.init(members: core.members)
-        me = core.me.index
+        (me, isInDoubt) = (core.me.index, core.isCopied)
         while members.count <= me {
             var member = Member()
             member.takeRole(of: ReplicaID(members.count), in: shape, isListed: members.count == me)
@@ -321,6 +327,12 @@ public enum Readiness: UInt64, Sendable, CaseIterable {
     case stuck = 14
     /// As in ``Standstill``.
     case snapshotFails = 15
+    /// Its directory is new, and it waits for all founders.
+    case founding = 17
+    /// Its directory is new, and it waits for a member that has the cluster's data.
+    case joining = 18
+    /// Its directory was copied, and it waits for every voter's answer.
+    case copied = 19
 
     /// After so long without a report a replica is ``hung``.
     public static let hungNanoseconds: UInt64 = 2_000_000_000
@@ -348,6 +360,10 @@ public enum Readiness: UInt64, Sendable, CaseIterable {
         case .hung: "it has not reported for 2 s: its process is stopped or hangs"
         case .stuck: Standstill.stuck.sentence
         case .snapshotFails: Standstill.snapshotFails.sentence
+        case .founding: "its directory is new, and a cluster begins only when all founders run: start the others"
+        case .joining: "its directory is new, and it waits for a member that has the cluster's data"
+        case .copied:
+            "its directory was copied or moved, so it asks every voter whether the copy is old; its log says who is silent"
         case .readmitting: "it has lost its votes, and waits for the other members to readmit it"
         }
     }

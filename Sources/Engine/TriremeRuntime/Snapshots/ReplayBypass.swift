@@ -22,7 +22,10 @@ struct ReplayBypass {
 
     private let needsRecent: Bool
 
-    init(isJoiner: Bool, needsRecent: Bool) { (isUndecided, self.needsRecent) = (isJoiner, needsRecent) }
+    init(_ settings: EngineSettings, application: any Application) {
+        isUndecided = settings.generation.epoch > settings.core.epoch && !settings.core.isWitness
+        needsRecent = application.schemaKeeper?.needsRecentSnapshot == true
+    }
 
     /// Returns whether execution waits for a snapshot.
     mutating func beginAsJoiner(core: inout ReplicaCore, now: UInt64) -> Bool {

@@ -14,7 +14,7 @@ package struct SnapshotTaker {
     /// The others keep this replica's pace for so long while it saves its files. A save that hangs would slow them more and more.
     private static var savingSeconds: UInt64 { 30 }
 
-    private let settings: EngineSettings
+    private var settings: EngineSettings
     private let application: any Application
     private let files: SnapshotFiles?
     var pace: LogPace
@@ -64,6 +64,9 @@ package struct SnapshotTaker {
         (pace, large) = (LogPace(settings), LargeState(settings))
         (trigger, space) = (SnapshotTrigger(settings), SnapshotSpace(application))
     }
+
+    /// The replica has got its generation, before its first snapshot.
+    mutating func join(as generation: Generation) { settings.generation = generation }
 
     // MARK: Requests
 

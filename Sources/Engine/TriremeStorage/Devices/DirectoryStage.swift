@@ -82,7 +82,7 @@ public enum DirectoryStage: Equatable, Sendable {
 
     /// Files that a running replica writes again when their content changes.
     private static let notes: Set<String> = [
-        "access", "addresses", "held-version", "required-access", "schema", "store",
+        "access", "addresses", "held-version", "origin", "required-access", "schema", "store",
     ]
     /// There until a restored directory is whole.
     static let restoringName = "restoring"
@@ -126,6 +126,11 @@ public enum DirectoryStage: Equatable, Sendable {
 }
 
 extension DirectoryStage {
+    /// Whether no replica has stored anything here.
+    public var isEmpty: Bool { self == .new || self == .unfinished || self == .prepared }
+    /// Whether a replica's start would open what is here.
+    public var isFormatted: Bool { self == .founded || self == .memory }
+
     /// Why a replica with a disk cannot start here without `--format`, and what to do; nil where it can.
     public func refusalOfStart(_ path: String) -> StorageError? {
         switch self {
@@ -133,7 +138,7 @@ extension DirectoryStage {
         case .new:
             return StorageError(
                 .unformatted,
-                "data directory \(path): not formatted. If this member has never run, start it once with \(.format). If it has run, check the path and the mount: "
+                "data directory \(path): not formatted. If this member has never run, start it with \(.format). If it has run, check the path and the mount: "
                     + Advice.lostDirectory)
         case .unfinished, .prepared:
             return StorageError(

@@ -3,42 +3,67 @@ import CTrireme
 import Glibc
 import TriremeCore
 
-/// Keeps the little that must outlive a replica without a disk: that its identity was founded, so that a second founding is
-/// refused (PROTOCOL §9 ◆), and the number of its last start, so that no generation is used twice (§2 ◆). As long as it lives
-/// no other process can open the same one.
+/// Keeps the little that must outlive a replica without a disk: its history, so that a restart is not taken for a new directory (PROTOCOL §9 ◆),
+/// and the number of its last start, so that no generation is used twice (§2 ◆). As long as it lives no other process can open the same one.
 public struct MemoryDirectory: ~Copyable {
     /// Of this start; durable.
-    public let generation: Generation
+    public private(set) var generation: Generation
+    public private(set) var history: ClusterHistory
+    private let path: String
+    private let identity: LogIdentity
+    private let epoch: UInt32
     private let lock: Int32
 
-    /// Opens the directory, or makes it where `format` says that this identity is new, or `joiningAs` that it has lived before and lost its
-    /// directory; raises the number of the start. Generations of one that has joined have that epoch.
+    /// Opens the directory, and raises the number of the start.
+    ///
+    /// - Parameter new: makes the directory, with this history.
     public init(
-        at path: String, identity: LogIdentity, epoch: UInt32, format: Bool, joiningAs joined: UInt32? = nil,
+        at path: String, identity: LogIdentity, epoch: UInt32, new: ClusterHistory?,
         patienceMilliseconds: UInt32 = 10_000
     ) throws(StorageError) {
-        let file = "\(path)/memory"
         let lock: Int32
-        let isNew = format || joined != nil
-        if isNew {
+        if new != nil {
             lock = try DataDirectory.takeNew(path, patienceMilliseconds: patienceMilliseconds)
         } else {
             if let refusal = Self.refusal(try DirectoryStage(of: path), path) { throw refusal }
             lock = try DataDirectory.takeLock(path, patienceMilliseconds)
         }
+        var (generation, history) = (Generation(epoch: epoch, counter: 0), new ?? .unnamed)
         do throws(StorageError) {
-            let last = isNew ? Generation(epoch: joined ?? epoch, counter: 0) : try Self.read(file, identity, epoch)
-            let next = Generation(epoch: last.epoch, counter: last.counter + 1)
-            let words = "\(next.counter)" + (next.epoch == epoch ? "" : " \(next.epoch)")
-            try Self.write(Self.owner(identity) + " \(words)\n", to: file, in: path)
-            generation = next
+            if new == nil { (generation, history) = try Self.read("\(path)/memory", identity, epoch) }
+            generation = Generation(epoch: generation.epoch, counter: generation.counter + 1)
+            try Self.write(Self.line(history, generation, identity, epoch), to: "\(path)/memory", in: path)
         } catch {
             close(lock)
             throw error
         }
+        self.generation = generation
+        self.history = history
+        self.path = path
+        self.identity = identity
+        self.epoch = epoch
         self.lock = lock
     }
     deinit { close(lock) }
+
+    /// Durable when it returns.
+    public mutating func store(_ history: ClusterHistory, as generation: Generation) throws(StorageError) {
+        try Self.write(Self.line(history, generation, identity, epoch), to: "\(path)/memory", in: path)
+        self.history = history
+        self.generation = generation
+    }
+
+    /// The first form has no history, and an earlier release reads only that one.
+    private static func line(
+        _ history: ClusterHistory, _ generation: Generation, _ identity: LogIdentity, _ epoch: UInt32
+    ) -> String {
+        let start: String = "\(owner(identity)) \(generation.counter)"
+        return history == .unnamed
+            ? "\(firstHeading) \(start)" + (generation.epoch == epoch ? "\n" : " \(generation.epoch)\n")
+            : "\(heading) \(start) \(generation.epoch) \(history.stage.rawValue) \(history.id)\n"
+    }
+    private static let firstHeading: String = "trireme-memory/1"
+    private static let heading: String = "trireme-memory/2"
 
     /// Why no replica in memory can start here without `--format`.
     private static func refusal(_ stage: DirectoryStage, _ path: String) -> StorageError? {
@@ -52,18 +77,18 @@ public struct MemoryDirectory: ~Copyable {
         case .new, .unfinished, .prepared, .restoring, .withoutSuperblock, .foreign:
             return StorageError(
                 .unformatted,
-                "data directory \(path): not that of a replica in memory; for a new identity start once with \(.format)"
+                "data directory \(path): not that of a replica in memory; for a new identity start with \(.format)"
             )
         }
     }
 
     private static func owner(_ i: LogIdentity) -> String {
-        "trireme-memory/1 \(String(i.clusterHigh, radix: 16)):\(String(i.clusterLow, radix: 16)) \(i.replica) \(i.group)"
+        "\(String(i.clusterHigh, radix: 16)):\(String(i.clusterLow, radix: 16)) \(i.replica) \(i.group)"
     }
-    /// The last start's generation. Its epoch stands there only where the member has joined later.
+    /// The last start's generation, and the history.
     private static func read(
         _ path: String, _ identity: LogIdentity, _ epoch: UInt32
-    ) throws(StorageError) -> Generation {
+    ) throws(StorageError) -> (Generation, ClusterHistory) {
         var bytes = [UInt8](repeating: 0, count: 512)
         let file = open(path, O_RDONLY)
         guard file >= 0 else { throw StorageError(.io, "\(path): cannot be read (\(reason(-errno)))") }
@@ -71,17 +96,20 @@ public struct MemoryDirectory: ~Copyable {
         let count = Glibc.read(file, &bytes, bytes.count)
         let text = String(decoding: bytes[..<max(0, count)], as: UTF8.self)
         let words = text.split(whereSeparator: { $0 == " " || $0 == "\n" })
-        guard words.count == 5 || words.count == 6, let start = UInt32(words[4]), start < .max,
-            let joined = words.count == 6 ? UInt32(words[5]) : epoch
+        let isNamed: Bool = words.count == 8 && words[0] == heading
+        guard isNamed || (5...6).contains(words.count) && words[0] == firstHeading,
+            let start = UInt32(words[4]), start < .max, let joined = words.count > 5 ? UInt32(words[5]) : epoch,
+            let stage = isNamed ? UInt8(words[6]).flatMap(ClusterHistory.Stage.init) : .settled,
+            let id = isNamed ? UInt64(words[7]) : 0
         else {
             throw StorageError(
                 .damaged, "\(path): this file is damaged, so this replica cannot start; \(Advice.lostDirectory)")
         }
-        guard words[..<4].joined(separator: " ") == owner(identity) else {
+        guard words[1..<4].joined(separator: " ") == owner(identity) else {
             throw StorageError(
-                .foreign, "\(path): it is of \(words[..<4].joined(separator: " ")), wanted is \(owner(identity))")
+                .foreign, "\(path): it is of \(words[1..<4].joined(separator: " ")), wanted is \(owner(identity))")
         }
-        return Generation(epoch: joined, counter: start)
+        return (Generation(epoch: joined, counter: start), ClusterHistory(stage, id: id))
     }
     /// Beside it first, then in its place: a crash leaves the old one or the new one.
     private static func write(_ text: String, to path: String, in directory: String) throws(StorageError) {

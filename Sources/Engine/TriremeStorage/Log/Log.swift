@@ -104,6 +104,8 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
     /// Whether there is a ``currentSnapshot``. A comparison with `nil` would copy it twice.
     public var hasSnapshot: Bool { if case .some = currentSnapshot { true } else { false } }
     public var isForgetful: Bool { superblock.current.isForgetful }
+    public var history: ClusterHistory { superblock.current.history }
+    public var sightings: Sightings { superblock.current.sightings }
     /// When the others last readmitted this replica, in seconds since 1970; 0: never.
     public var readmittedAt: UInt32 { superblock.current.readmittedAt }
     public var divergedSlot: UInt64 { superblock.current.divergedSlot }
@@ -140,6 +142,7 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
     public mutating func advanceClock(to now: UInt64) { stream.now = max(stream.now, now) }
     /// Whether nothing is queued or under way.
     public var isIdle: Bool { stream.isIdle }
+    public var writesSuperblock: Bool { superblock.isWriting }
     /// The log's own pages: ``memoryBytes(_:)`` of them, for io_uring's registered region.
     public static func memoryBytes(_ options: LogOptions) -> Int { LogMemory.bytes(options) }
 
@@ -304,6 +307,19 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
         }
         beginSuperblock()
     }
+    /// Makes the next stage of a new directory's history durable: ``history`` then has it. A log in memory has it at once.
+    ///
+    /// - Parameter joined: the generation of a replica that joins. It is non-voting from then on (PROTOCOL §9 ◆).
+    public mutating func store(_ history: ClusterHistory, joiningAs joined: Generation?) {
+        precondition(!self.history.isSettled, "a settled history never changes")
+        stream.writer = joined ?? stream.writer
+        let (isDurable, generation) = (device.isDurable, stream.writer)
+        superblock.want {
+            ($0.history, $0.generation) = (history, generation)
+            if joined != nil, isDurable { $0.isForgetful = true }
+        }
+        if isDurable { beginSuperblock() } else { superblock.skipWrite() }
+    }
     /// The others have readmitted this replica, and the log holds what it takes part in: ``LogEvent/wholeDurable``.
     public mutating func becomeWhole(at seconds: UInt32) {
         superblock.want {
@@ -326,6 +342,12 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
         guard device.isDurable else { return }
         superblock.want { $0.isCopy = isCopy }
         if !isCopy { beginSuperblock() }
+    }
+
+    /// The next start shall know how far this replica has seen the others (PROTOCOL §9, copies).
+    public mutating func note(_ sightings: Sightings) {
+        superblock.want { $0.sightings = sightings }
+        beginSuperblock()
     }
 
     /// The next start shall know that this replica's state differed from a majority's after this slot; 0: it does no more.

@@ -8,7 +8,7 @@ struct LogStream: ~Copyable {
     let identity: LogIdentity
     let geometry: LogGeometry
     let options: LogOptions
-    let writer: Generation
+    var writer: Generation
     let members: Int
     /// Whether the device keeps the log. In memory it does not, so records get a place and no content.
     private let isKept: Bool

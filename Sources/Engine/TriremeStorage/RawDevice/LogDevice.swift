@@ -29,7 +29,7 @@ public final class LogDevice {
 
     /// Tools give it too, so it must not tell the operator of a last member to empty the directory.
     private static let lossAdvice: Sentence =
-        "empty the directory and start this member once with \(.join), never with \(.format), but only if a majority of the others is up. If "
+        "empty the directory and start this member with \(.join), but only if a majority of the others is up. If "
         + "not, keep the directory: \(.recover) reads a log that has lost a label, and with \"logDevice\": \"/dev/null\" the snapshot alone"
 
     private static func label(in directory: String) throws(StorageError) -> DeviceLabel {
@@ -208,7 +208,7 @@ public final class LogDevice {
             if !label.wasStarted, label.otherPath == resolved(directory), label.owner.matches(owner) { return device }
             advice =
                 "If that directory is still in use, name another device. If nobody needs that log, erase it with `\(erase)` and try again. "
-                + "To return to the same cluster, a member that has run before then needs \(.join), never \(.format)"
+                + "To return to the same cluster, a member that has run before then needs \(.join)"
         case .foreign:
             advice = "If nobody needs that, erase it with `wipefs --all \(path) && \(erase)` and try again"
         }

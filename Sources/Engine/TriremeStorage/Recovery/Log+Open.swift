@@ -3,16 +3,16 @@ import CTrireme
 import TriremeCore
 
 extension Log where Device: ~Copyable {
-    /// Makes an empty log on a device whose segments are preallocated with zeros. On the operator's word that this
-    /// identity is new (PROTOCOL §9 ◆); a device that has ever been formatted is refused. An identity without a salt gets one.
+    /// Makes an empty log on a device whose segments are preallocated with zeros. A device that has ever been formatted is refused. An identity without a salt gets one.
     ///
     /// - Parameters:
     ///   - snapshot: lies in its file already; the state that this identity begins with.
+    ///   - history: a replica takes part in nothing until this is settled (PROTOCOL §9 ◆).
     ///   - joiningAs: set where this identity has lived before and lost its data: it has forgotten what it said. Its generations have this epoch,
     ///     which is above all earlier ones, so that the directory of before is refused wherever this one is known.
     public static func format(
         _ device: inout Device, identity: LogIdentity, geometry: LogGeometry, epoch: UInt32,
-        snapshot: SnapshotDescription? = nil, joiningAs joined: UInt32? = nil
+        snapshot: SnapshotDescription? = nil, history: ClusterHistory = .unnamed, joiningAs joined: UInt32? = nil
     ) throws(StorageError) {
         try geometry.check()
         do {
@@ -23,7 +23,7 @@ extension Log where Device: ~Copyable {
                 identity: identity, geometry: geometry, generation: Generation(epoch: joined ?? epoch, counter: 0))
             superblock.isForgetful = joined != nil
             superblock.sequence = 1
-            superblock.snapshot = snapshot
+            (superblock.snapshot, superblock.history) = (snapshot, history)
             superblock.devicePlaces = device.layout?.places
             if identity.salt == 0 { superblock.identity.salt = .random(in: 1 ... .max) }
             return try device.writeSuperblock(superblock)
@@ -78,13 +78,15 @@ extension Log where Device: ~Copyable {
     /// start is a forgetful one (ARCHITECTURE, storage rule 7); the caller finds a generation above all former ones.
     public init(
         volatile device: consuming Device, identity: LogIdentity, generation: Generation, members: Int,
-        geometry: LogGeometry = LogGeometry(), options: LogOptions = LogOptions(),
+        history: ClusterHistory = .unnamed, geometry: LogGeometry = LogGeometry(), options: LogOptions = LogOptions(),
         memory: UnsafeMutableRawBufferPointer? = nil
     ) {
         precondition(!device.isDurable, "a durable device is opened")
+        var superblock = Superblock(identity: identity, geometry: geometry, generation: generation)
+        superblock.history = history
         self.init(
-            device: device, superblock: Superblock(identity: identity, geometry: geometry, generation: generation),
-            options: options, members: members, resume: StreamEnd(), recovery: RecoverySummary(), memory: memory)
+            device: device, superblock: superblock, options: options, members: members, resume: StreamEnd(),
+            recovery: RecoverySummary(), memory: memory)
     }
 }
 

@@ -277,7 +277,9 @@ public enum Backup {
             try device.writeNow(.snapshot(0), at: 0, UnsafeRawBufferPointer(page))
         }
         try device.flushNow()
-        try Log.format(&device, identity: identity, geometry: geometry, epoch: epoch, snapshot: copy.description)
+        try Log.format(
+            &device, identity: identity, geometry: geometry, epoch: epoch, snapshot: copy.description,
+            history: ClusterHistory(.empty))
         return files.manifest
     }
 

@@ -20,18 +20,13 @@ extension LogIdentity {
         Self.mark(clusterHigh, UInt32(truncatingIfNeeded: clusterLow)) == clusterLow >> 32
     }
 
-    /// Why this member must not start, if it would found an empty cluster under the name of one that begins with a backup.
-    public func refusalOfEmptyStart(at path: String, format: Bool) -> StorageError? {
-        guard beginsWithBackup else { return nil }
-        switch try? DirectoryStage(of: path) {
-        case .founded, .restoring: return nil
-        case .new, .unfinished, .prepared: break
-        default: guard format else { return nil }
-        }
+    /// Why a member that is told neither to format nor to join cannot start, where its cluster begins with a backup.
+    public func refusalOfEmptyStart(at path: String) -> StorageError? {
+        guard beginsWithBackup, (try? DirectoryStage(of: path))?.isEmpty == true else { return nil }
         return StorageError(
             .unformatted,
-            "data directory \(path): it holds no state, and cluster \(cluster) begins with a backup: \(.run) \(.restore) for this member, and "
-                + "start it without \(.format); only if a majority of the members is restored and serves, start it once with \(.join)"
+            "data directory \(path): it holds no state, and cluster \(cluster) begins with a backup: \(.run) \(.restore) for this member. If the "
+                + "restored cluster has served already, start this member with \(.join) instead"
         )
     }
 }

@@ -25,7 +25,7 @@ extension SuperblockCopies {
         if readable.count < 2, let version = Superblock.laterVersion(pages) {
             throw StorageError(
                 .version,
-                "superblock: it has version \(version), and this binary reads up to version \(Superblock.deviceVersion): start the release that "
+                "superblock: it has version \(version), and this binary reads up to version \(Superblock.historyVersion): start the release that "
                     + "wrote it. Nothing was changed")
         }
         guard readable.count >= 2, let newest = readable.max(by: { $0.sequence < $1.sequence }) else {
@@ -51,7 +51,9 @@ extension Superblock {
         for i in 0..<copies {
             let page = pages.baseAddress! + i * Limits.pageBytes
             let found = UnsafeRawPointer(page).get(UInt32.self, at: 4)
-            if UnsafeRawPointer(page).get(UInt32.self, at: 0) == magic, found > deviceVersion { versions.append(found) }
+            if UnsafeRawPointer(page).get(UInt32.self, at: 0) == magic, found > historyVersion {
+                versions.append(found)
+            }
         }
         return versions.count < 2 ? nil : versions.max()
     }
@@ -88,7 +90,7 @@ extension StorageDevice where Self: ~Copyable {
         if Superblock.isUnfinished(memory) {
             throw StorageError(
                 .unformatted,
-                "superblock: formatting was interrupted. If this member has never run, start it once with \(.format). If it has run, check the path and the mount: "
+                "superblock: formatting was interrupted. If this member has never run, start it with \(.format). If it has run, check the path and the mount: "
                     + Advice.lostDirectory)
         }
         return try SuperblockCopies(memory, bytes: got)

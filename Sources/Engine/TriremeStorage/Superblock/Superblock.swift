@@ -27,6 +27,8 @@ public struct Superblock: Equatable, Sendable {
     public static let version: UInt32 = 1
     /// The version where the log is on a raw device, so that a release that would look for files refuses the directory.
     public static let deviceVersion: UInt32 = 2
+    /// The version where the history is not ``ClusterHistory/unnamed``. An earlier release would drop it, so it has to refuse the directory.
+    public static let historyVersion: UInt32 = 3
     static let copies = 4
 
     public var identity: LogIdentity
@@ -54,6 +56,12 @@ public struct Superblock: Equatable, Sendable {
     public var quorums: QuorumFingerprint?
     /// For each segment, its place on the log's raw device; nil where the segments are files.
     public var devicePlaces: [UInt16]?
+    public var history: ClusterHistory = .unnamed
+    /// After the places of the longest log. A new directory has no ID yet, so its first superblock still fits one sector.
+    private static let historyOffset = placesOffset + 2 * DeviceLayout.segmentsMaximum
+    /// A release before 0.10.0 ignores them, and writes zeros in their place.
+    public var sightings: Sightings = Sightings()
+    private static let sightingsOffset = historyOffset + 8
     /// Each place is stored XOR its segment's number, so that the first superblock still fits one sector.
     private static let placesOffset = 512
     private static let quorumsOffset = 484
@@ -77,7 +85,8 @@ public struct Superblock: Equatable, Sendable {
         page.initializeMemory(as: UInt8.self, repeating: 0, count: Limits.pageBytes)
         var out = WireWriter(UnsafeMutableRawBufferPointer(start: page, count: Limits.pageBytes))
         out.put(Self.magic)
-        out.put(devicePlaces == nil ? Self.version : Self.deviceVersion)
+        let isNamed: Bool = history != .unnamed
+        out.put(isNamed ? Self.historyVersion : devicePlaces == nil ? Self.version : Self.deviceVersion)
         out.put(UInt32(0))  // checksum
         out.put(UInt32(identity.group))
         out.put(identity.clusterLow)
@@ -89,7 +98,8 @@ public struct Superblock: Equatable, Sendable {
         out.put(UInt64(geometry.segments))
         out.put(logStart)
         out.put(durableMark)
-        out.put(UInt8(isForgetful ? 1 : 0) | (hasHadOthers ? 2 : 0))
+        let namedFlags: UInt8 = history.stage.rawValue << 2 | (devicePlaces == nil ? 0 : 16)
+        out.put(UInt8(isForgetful ? 1 : 0) | (hasHadOthers ? 2 : 0) | (isNamed ? namedFlags : 0))
         out.put(UInt8(snapshot == nil ? 0 : isCopy ? 3 : 1))
         if let snapshot {
             out.put(UInt8(snapshot.file))
@@ -105,16 +115,21 @@ public struct Superblock: Equatable, Sendable {
         for i in 0..<(devicePlaces?.count ?? 0) {
             page.put(devicePlaces![i] ^ UInt16(i), at: Self.placesOffset + 2 * i)
         }
+        page.put(history.id, at: Self.historyOffset)
+        var tail = WireWriter(
+            UnsafeMutableRawBufferPointer(
+                start: page + Self.sightingsOffset, count: Limits.pageBytes - Self.sightingsOffset))
+        sightings.encode(into: &tail)
         page.put(trm_crc32c(0, page, Limits.pageBytes), at: 8)
     }
 
     /// The superblock in one page whose checksum holds; nil for any other page. `scratch` is changed.
     public init?(_ scratch: UnsafeMutableRawPointer) {
         let page = UnsafeRawPointer(scratch)
-        let stored = page.get(UInt32.self, at: 8)
+        let (version, stored) = (page.get(UInt32.self, at: 4), page.get(UInt32.self, at: 8))
         scratch.put(UInt32(0), at: 8)
         guard page.get(UInt32.self, at: 0) == Self.magic, trm_crc32c(0, page, Limits.pageBytes) == stored,
-            (Self.version...Self.deviceVersion).contains(page.get(UInt32.self, at: 4))
+            (Self.version...Self.historyVersion).contains(version)
         else { return nil }
         var reader = WireReader(UnsafeRawBufferPointer(start: page, count: Limits.pageBytes))
         _ = reader.take(UInt64.self)
@@ -134,7 +149,9 @@ public struct Superblock: Equatable, Sendable {
         logStart = reader.take()
         durableMark = reader.take()
         let flags: UInt8 = reader.take()
-        (isForgetful, hasHadOthers) = (flags & ~2 != 0, flags & 2 != 0)
+        (isForgetful, hasHadOthers) = (flags & 1 != 0, flags & 2 != 0)
+        history = ClusterHistory(
+            ClusterHistory.Stage(rawValue: flags >> 2 & 3)!, id: page.get(UInt64.self, at: Self.historyOffset))
         if case let named = reader.take(UInt8.self), named != 0 {
             isCopy = named & 2 != 0
             let file: UInt8 = reader.take()
@@ -149,8 +166,12 @@ public struct Superblock: Equatable, Sendable {
         quorums = QuorumFingerprint(page + Self.quorumsOffset)
         readmittedAt = page.get(UInt32.self, at: Self.readmittedOffset)
         divergedSlot = page.get(UInt64.self, at: Self.divergedOffset) & Self.divergedMaximum
-        guard !reader.failed, (try? geometry.check()) != nil else { return nil }
-        guard page.get(UInt32.self, at: 4) == Self.deviceVersion else { return }
+        let rest = UnsafeRawBufferPointer(
+            start: page + Self.sightingsOffset, count: Limits.pageBytes - Self.sightingsOffset)
+        var tail = WireReader(rest)
+        sightings = Sightings(from: &tail)
+        guard !reader.failed, !tail.failed, (try? geometry.check()) != nil else { return nil }
+        guard version == Self.deviceVersion || flags & 16 != 0 else { return }
         guard geometry.segments <= DeviceLayout.segmentsMaximum else { return nil }
         devicePlaces = (0..<geometry.segments).map {
             page.get(UInt16.self, at: Self.placesOffset + 2 * $0) ^ UInt16($0)

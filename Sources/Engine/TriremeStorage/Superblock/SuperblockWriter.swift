@@ -18,11 +18,18 @@ struct SuperblockWriter: ~Copyable {
         wanted = current
         underWay = current
     }
-    var isBusy: Bool { phase != 0 || isWanted }
+    var isWriting: Bool { phase != 0 }
+    var isBusy: Bool { isWriting || isWanted }
 
     mutating func want(_ change: (inout Superblock) -> Void) {
         change(&wanted)
         isWanted = true
+    }
+
+    /// For a log in memory: what is wanted counts as written.
+    mutating func skipWrite() {
+        precondition(phase == 0)
+        (current, isWanted) = (wanted, false)
     }
 
     /// Begins the next update if one is wanted and none is under way. Returns the offset of the pair to write.

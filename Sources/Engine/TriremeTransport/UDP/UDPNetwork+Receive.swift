@@ -217,6 +217,7 @@ extension UDPNetwork {
         if reason == .sender, sender == options.origin.me { return }
         if let sender, sender.index < Limits.members, address(of: sender) == open.source {
             if reason == .cluster { otherClusterAt[sender.index] = now }
+            if reason == .history { otherHistoryAt[sender.index] = now }
             let header = UnsafeRawBufferPointer(open.datagram)
             keyTroubles.note(reason, secret: EncryptedMessage.secret(of: header.bytes), of: sender, now: now)
         }

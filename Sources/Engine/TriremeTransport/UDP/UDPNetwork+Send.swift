@@ -9,6 +9,11 @@ extension UDPNetwork {
         get { framing.level }
         set { framing.level = newValue }
     }
+    public var history: UInt64? {
+        get { framing.history }
+        set { framing.history = newValue }
+    }
+    public var lastHistory: UInt64 { framing.lastHistory }
 
     public mutating func multicast(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer) {
         sendControl(kind, body, to: options.unicastOnly ? destinations : destinations | probes.doubtful)

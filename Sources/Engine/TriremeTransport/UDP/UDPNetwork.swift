@@ -44,6 +44,8 @@ public struct UDPNetwork: Network, ~Copyable {
     public internal(set) var introductions = [[UInt8]](repeating: [], count: Limits.members)
     /// When a datagram with another clusterID last came from each member's address.
     public internal(set) var otherClusterAt = InlineArray<16, UInt64>(repeating: 0)
+    /// The same for a datagram of another history.
+    public internal(set) var otherHistoryAt: InlineArray<16, UInt64> = InlineArray(repeating: 0)
 
     var keyTroubles: KeyTroubles = KeyTroubles()
 

@@ -11,6 +11,18 @@ public struct DatagramCluster: Hashable, Sendable {
         self.low = low
         self.high = high
     }
+
+    /// What the datagrams of one history of this cluster carry (PROTOCOL §9, founding). History 0 leaves the cluster's bits as they are.
+    ///
+    /// The high word gets a hash of the history, so another cluster's bits never pass for a history of this one.
+    public func tagged(with history: UInt64) -> DatagramCluster {
+        let product: UInt64 = history &* 0x9E37_79B9_7F4A_7C15
+        return DatagramCluster(low: low ^ history, high: high ^ product ^ product >> 29)
+    }
+    /// The history in a datagram's bits; `nil` where they are those of another cluster.
+    public func history(in found: DatagramCluster) -> UInt64? {
+        tagged(with: low ^ found.low) == found ? low ^ found.low : nil
+    }
 }
 
 /// Numbers of the wire format; they are for ever.

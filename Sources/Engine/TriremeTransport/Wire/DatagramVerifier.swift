@@ -1,5 +1,5 @@
 // Decides whether a datagram is taken: pure, without sockets, so that tests and fuzzing reach every refusal. Nothing is
-// allocated here. The order is: length → magic and version → cluster → group → sender → its address → checksum → decode.
+// allocated here. The order is: length → magic and version → cluster and history → group → sender → its address → checksum → decode.
 import CTrireme
 import TriremeCore
 
@@ -18,12 +18,17 @@ public struct DatagramVerifier: Sendable {
     public let batchBytes: Int
     /// From where members send. Without them only ``verify(_:count:)`` may be asked.
     public var addresses: MemberAddresses
+    /// The history whose datagrams are accepted; `nil`: those of every history.
+    public var history: UInt64? = 0 {
+        didSet { expected = origin.cluster.tagged(with: history ?? 0) }
+    }
+    private(set) var expected: DatagramCluster
 
     public init(
         origin: DatagramOrigin, members: UInt16, batchBytes: Int, addresses: MemberAddresses = MemberAddresses()
     ) {
         precondition(batchBytes <= Limits.batchBytesMaximum)
-        self.origin = origin
+        (self.origin, expected) = (origin, origin.cluster)
         self.members = members
         self.batchBytes = batchBytes
         self.addresses = addresses
@@ -92,12 +97,19 @@ public struct DatagramVerifier: Sendable {
     }
 
     @inline(__always) func refusalOfOrigin(_ header: DatagramHeader) -> Refusal? {
-        guard header.cluster == origin.cluster else { return .cluster }
+        if header.cluster != expected, let reason = refusalOfOtherName(header.cluster, kind: header.kind) {
+            return reason
+        }
         guard header.group == origin.group else { return .group }
         guard header.sender < Limits.members else { return .sender }
         // A member that came while this replica was away has to be able to say so.
         let introduces = header.kind == DatagramKind.members.rawValue || header.kind == DatagramKind.greeting.rawValue
         return members & (1 << UInt16(header.sender)) != 0 || introduces ? nil : .sender
+    }
+
+    @inline(never) @_addressableSelf private func refusalOfOtherName(_ name: DatagramCluster, kind: UInt8) -> Refusal? {
+        guard origin.cluster.history(in: name) != nil else { return .cluster }
+        return history == nil || DatagramKind(rawValue: kind)?.crossesHistories == true ? nil : .history
     }
 
     /// A member's, or that of snapshots' pieces: whoever takes the frame has memory for these only.

@@ -224,8 +224,8 @@ struct RestoreCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "restore", abstract: "Make a member of a new cluster that begins with the state of a backup.",
         discussion: """
-            Run it for every member of the new cluster, with the same backup, before any of them starts. Then start them with trireme \
-            serve, without --format. The new cluster's file needs a clusterID of its own: a first run with the old file names one. \
+            Run it for every member of the new cluster, with the same backup. Then start all of them with trireme \
+            serve. The new cluster's file needs a clusterID of its own: a first run with the old file names one. \
             Members of the old cluster are unknown senders to it, and no member can found it empty.
 
             For a cluster with shards, name the backup's directory, and a host with --replica. The new cluster needs the same shards and ranges.
@@ -272,7 +272,7 @@ struct RestoreCommand: ParsableCommand {
             else { return }
             Terminal.complain(
                 "trireme restore: this clusterID does not keep members from starting empty, as \(found.drawClusterID()) would: restore every "
-                    + "member before any of them starts, and give none of them --format")
+                    + "member before any of them starts")
         } catch {
             throw fail("restore", error)
         }

@@ -166,7 +166,7 @@ struct RecoverCommand: ParsableCommand {
                 "    trireme restore \(Self.quoted(file)) --config new.json --replica \(member.id) --data \(directory(member.id))"
             )
         }
-        Terminal.say("\nThen start them, without --format:\n")
+        Terminal.say("\nThen start all of them:\n")
         for member in configuration.members {
             Terminal.say("    trireme serve --config new.json --replica \(member.id) --data \(directory(member.id))")
         }

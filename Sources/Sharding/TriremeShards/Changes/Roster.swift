@@ -88,7 +88,10 @@ final class Roster: Sendable {
             if local[shard] == nil, file.shard(shard)?.seat(of: id) != nil, base.intent(for: shard) != nil {
                 duties.append(.start(shard: shard))
             }
-            if local[shard]?.isServing == true, records.founders[shard]?.contains(where: { $0.host == id }) == true {
+            // A founder that loses its disk has to be able to found until all have.
+            if local[shard]?.isServing == true, local.replicas[shard]?.host.board.report.hasHistory == true,
+                records.founders[shard]?.contains(where: { $0.host == id }) == true
+            {
                 duties.append(.endFounding(shard: shard))
             }
         }

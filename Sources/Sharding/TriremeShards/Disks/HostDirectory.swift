@@ -20,7 +20,7 @@ package final class HostDirectory: Sendable {
 
     /// - Parameters:
     ///   - directories: of this host's shards, by shard.
-    ///   - format: the operator says that this host has never run, or that its first start was interrupted.
+    ///   - format: the shards of a host that has never run are formatted. Each then joins its members, or founds the shard with them.
     ///   - warn: is told when the record cannot be written. The shards run without it.
     package init(
         at path: String, _ configuration: Configuration, host: Int, directories: [Int: String], format: Bool,
@@ -35,9 +35,9 @@ package final class HostDirectory: Sendable {
             try Self.refuseOlderFile(configuration, than: record, shards: Set(directories.keys), path: path)
             record.host = host
             for (shard, directory) in directories { Self.list(shard, at: directory, configuration, in: &record, path) }
-            if format { try Self.beginFounding(&record, directories, path: path) }
+            let isNew: Bool = format && Self.beginFounding(&record, directories)
             if let problem = Self.write(record, in: path) {
-                guard !format else { throw TriremeError(.storage, problem) }
+                guard !isNew else { throw TriremeError(.storage, problem) }
                 warn(problem)
             }
         } catch {
@@ -86,12 +86,12 @@ package final class HostDirectory: Sendable {
         let identity = LogIdentity(clusterLow: cluster.low, clusterHigh: cluster.high, replica: .init(0))
         // That refusal advises a restore, which is wrong for a shard that has voted here.
         let hasRun = entries.contains { $0.shard == shard && $0.stage == .started }
-        if !hasRun, let refusal = identity.refusalOfEmptyStart(at: directory, format: format) {
-            throw TriremeError(.dataDirectory, "\(refusal)")
-        }
-        // ◆ An empty directory beside shards that have run may be a lost disk, with votes that others rely on.
+        // An empty directory beside shards that have run may be a disk that is not mounted.
         let isFounding = entries.contains { $0.shard == shard && $0.stage == .founding }
         if format, isFounding { return .format }
+        if !hasRun, let refusal = identity.refusalOfEmptyStart(at: directory) {
+            throw TriremeError(.dataDirectory, "\(refusal)")
+        }
         guard isFounding || entries.allSatisfy({ $0.stage != .started }) && !format else {
             throw TriremeError(
                 .dataDirectory,
@@ -182,7 +182,7 @@ package final class HostDirectory: Sendable {
         guard let record = HostRecord(text: text) else {
             throw TriremeError(
                 .dataDirectory,
-                "\(file(in: path)) is damaged: remove it, and start the host without \(.format)"
+                "\(file(in: path)) is damaged: remove it, and start the host again"
             )
         }
         return record
@@ -200,7 +200,7 @@ package final class HostDirectory: Sendable {
 
     /// Whether nothing was promised there. What cannot be read is left to the replica's start, which says why.
     private static func isEmpty(_ directory: String) -> Bool {
-        [.new, .unfinished, .prepared].contains(try? DirectoryStage(of: directory))
+        (try? DirectoryStage(of: directory))?.isEmpty == true
     }
     private static func hasRun(_ directory: String) -> Bool {
         switch try? DirectoryStage(of: directory) {
@@ -290,18 +290,15 @@ package final class HostDirectory: Sendable {
             directory: stored.filter { !$0.isNewline })
     }
 
-    private static func beginFounding(
-        _ record: inout HostRecord, _ directories: [Int: String], path: String
-    ) throws(TriremeError) {
-        guard !directories.keys.contains(where: { record[$0]?.stage == .founding }) else { return }
-        // ◆ Either may be lost with a disk: the record, or the shards' directories.
+    /// Returns whether the host is new, or has not finished its first start.
+    private static func beginFounding(_ record: inout HostRecord, _ directories: [Int: String]) -> Bool {
+        guard !directories.keys.contains(where: { record[$0]?.stage == .founding }) else { return true }
+        // Either may be lost with a disk: the record, or the shards' directories.
         guard record.entries.allSatisfy({ $0.stage == .listed }), !directories.values.contains(where: hasRun) else {
-            throw TriremeError(
-                .dataDirectory,
-                "data directory \(path): this host is formatted already; start without \(.format), or with \(.join) if it has lost a disk or "
-                    + "is new to a shard")
+            return false
         }
         for shard in directories.keys { record[shard]?.stage = .founding }
+        return true
     }
 
     /// Returns what went wrong.

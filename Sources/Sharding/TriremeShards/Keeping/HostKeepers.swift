@@ -5,12 +5,15 @@ import TriremeRuntime
 package final class HostKeepers: HostKeeping {
     static let oldCopyWarning: String =
         "directory: a replica has found this host's data to be an old copy. So the host distrusts its votes on the directory and the registers too, until the other keepers have replaced them"
+    private static let copyWarning: String =
+        "registers: this host's data directory was copied or moved, and an old copy must not vote. So it waits until all other keepers run. If one is lost, and no host has run on the original since the copy was made, delete the file origin in this directory, and restart"
 
     private let store: DirectoryStore
     private let proposer: DirectoryProposer
     private let registers: RegisterNode
     private let network: HostNetwork
     private let oldCopy: OldCopyWatch
+    private let hasToldOfCopy: Atomic<Bool> = Atomic(false)
     private let hasToldOfFullDisk: Atomic<Bool> = Atomic(false)
 
     init(
@@ -92,21 +95,33 @@ package final class HostKeepers: HostKeeping {
         // This host's copy of the directory is as old as its votes, so it may name too few keepers.
         await proposer.fetch(from: store.directory?.layout.members.prefix(16).map(\.id) ?? [])
         guard let (records, voters) = await proposer.callRoll(besides: me.host) else { return }
+        let answered: Set<Int> = Set(voters.map(\.host) + [me.host])
+        let allRun: Bool = records.keepers.allSatisfy { answered.contains($0.host) }
+        let isCopied: Bool = registers.doubt.withLock {
+            $0.note(allKeepersRun: allRun)
+            return $0.isCopied
+        }
         if let keepers = records.registers, !keepers.isGathering, keepers.quorum.contains(me) {
-            // An only keeper has nobody to ask.
-            if keepers.quorum.isMet(by: (keepers.present + keepers.next).filter { $0 != me }) {
+            // The others may be copies too. An only keeper has nobody to ask.
+            if isCopied, allRun {
+                guard (try? await registers.spread(keepers, asksOwnKeeper: true, needsAll: true)) != nil else { return }
+            } else if keepers.quorum.isMet(by: (keepers.present + keepers.next).filter { $0 != me }) {
                 guard await spread(keepers, majority(in: records)) else { return }
             }
-        } else if !KeeperQuorum(majoritiesOf: [records.keepers]).isMet(by: voters.union([me])) {
+        } else if !KeeperQuorum(majoritiesOf: [records.keepers]).isMet(
+            by: isCopied && !allRun ? voters : voters.union([me]))
+        {
             return
         }
         registers.doubt.withLock { $0.close() }
+        registers.store.claimFile()
     }
 
     /// Returns whether the other keepers have every value. While they are too few, this host at least takes what they have.
     private func spread(_ keepers: RegisterKeepers, _ majority: RestartDoubt.Majority) async -> Bool {
         let needsOwn: Bool = majority == .onlyWithThisHost
-        guard majority != .none, !needsOwn || !registers.doubt.withLock({ $0.hasCaughtUp }) else { return false }
+        guard majority != .none, !needsOwn || !registers.doubt.withLock({ $0.hasCaughtUp || $0.isCopied })
+        else { return false }
         // The report tells of keepers that do not vote, and the next review tries again.
         guard (try? await registers.spread(keepers, asksOwnKeeper: needsOwn)) != nil else { return false }
         registers.doubt.withLock { $0.hasCaughtUp = true }
@@ -132,6 +147,11 @@ package final class HostKeepers: HostKeeping {
                 // A gathering asks all hosts, and takes the newest votes.
                 if records.registers?.isGathering == true { doubt.hasCaughtUp = true }
                 doubt.note(majority, at: .now)
+            }
+            if majority == .onlyWithThisHost, registers.doubt.withLock({ $0.isCopied }),
+                !hasToldOfCopy.exchange(true, ordering: .relaxed)
+            {
+                return Self.copyWarning
             }
         }
         let isFull: Bool = !registers.store.canWrite && records.registers?.quorum.contains(registers.me) == true

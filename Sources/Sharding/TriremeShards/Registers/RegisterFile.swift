@@ -1,5 +1,6 @@
 // The file `registers` in a host's data directory: a header, and then a log of its keeper's records (docs/internals/disk-format.md#shards).
 import Glibc
+import Trireme
 
 /// One thread at a time uses it.
 package final class RegisterFile {
@@ -23,9 +24,14 @@ package final class RegisterFile {
     private var descriptor: Int32 = -1
     private var length: Int = 0
     private var lengthToCompact: Int = 0
+    private let origin: DirectoryOrigin
+    /// Whether the file was copied here, until ``claim()``.
+    private(set) var isCopied: Bool
 
     package init(in dataDirectory: String, of cluster: ClusterID) {
         (path, self.cluster) = ("\(dataDirectory)/\(Self.name)", cluster)
+        origin = DirectoryOrigin(in: dataDirectory, votes: Self.name)
+        isCopied = origin.isCopied
     }
     deinit { close() }
 
@@ -65,9 +71,14 @@ package final class RegisterFile {
         close()
         let batch = keeper.allRecords.flatMap { Self.batch([$0]) }
         (length, lengthToCompact) = (Self.headerBytes + batch.count, 1 << 20 + 3 * batch.count)
+        if !isCopied { origin.release() }
         if SmallFile(path: path).write(header(incarnation) + batch) { descriptor = open(path, O_WRONLY | O_CLOEXEC) }
+        if !isCopied { origin.claim() }
         return descriptor >= 0
     }
+
+    /// The other keepers have checked the copy, so the next start takes it for the original.
+    func claim() { if exchange(&isCopied, with: false) { origin.claim() } }
 
     /// Gives a host of a new cluster the registers of a backup. Returns whether they are durable.
     package func restore(_ contents: RegisterContents) -> Bool {

@@ -13,6 +13,8 @@ final class RegisterNode: @unchecked Sendable {
         /// From a keeper that has just started. Others that have just started answer it too, or they would all wait for each other.
         case requestInDoubt(RegisterRequest)
         case diskIsFull(host: Int)
+        /// From a keeper whose file is a copy, and which waits for all answers. So other copies may answer it too.
+        case requestOfCopy(RegisterRequest)
     }
     /// A host's answer to an empty message, which asks whether it may use registers. Release 0.7.0 gives an empty one.
     enum Fitness {
@@ -27,7 +29,11 @@ final class RegisterNode: @unchecked Sendable {
     }
 
     /// Whether the proposer in doubt asks this host's own keeper. Only the queue uses it.
-    private final class OwnKeeper { var isAsked: Bool = false }
+    private final class OwnKeeper {
+        var isAsked: Bool = false
+        /// Whether keepers with copied files are asked too.
+        var asksCopies: Bool = false
+    }
 
     private static let callsMaximum: Int = 1_024
     /// Remote clients leave room for the host's own callers, such as a leader that has to renew.
@@ -63,21 +69,26 @@ final class RegisterNode: @unchecked Sendable {
         (self.host, self.directory, self.network) = (host, directory, network)
         // Another directory may replace this one before the host has finished its start.
         newest = Mutex((directory.directory?.records.registers?.epoch ?? 0, .now))
+        doubt = Mutex(RestartDoubt(hasStoredVotes: directory.isStored, isCopied: file.isCopied))
+        if !directory.isStored { file.claim() }
         store = RegisterStore(Keeper(host: host, number: directory.incarnation), file, records: records) {
             network.tell([$1], .registers, Self.messages.encode(.reply($0)))
         }
-        doubt = Mutex(RestartDoubt(hasStoredVotes: directory.isStored))
         proposer = Self.proposer(at: host) { network.tell($1, .registers, Self.messages.encode(.request($0))) }
         proposerInDoubt = Self.proposer(at: host) { [own] request, hosts in
             // Release 0.8.0 knows only the second form.
-            for message: Message in [.requestInDoubt(request), .request(request)] {
+            for message: Message in [.requestInDoubt(request), .request(request)]
+                + (own.asksCopies ? [.requestOfCopy(request)] : [])
+            {
                 network.tell(hosts.filter { $0 != host || own.isAsked }, .registers, Self.messages.encode(message))
             }
         }
         network.answer(.registers) { [weak self] bytes, reply in
             switch try? Self.messages.decode(bytes) {
             case .request where self?.doubt.withLock({ $0.mayVote }) != true: break
-            case .request(let request), .requestInDoubt(let request):
+            case .requestInDoubt where self?.doubt.withLock({ $0.isCopied }) != false: break
+            case .requestOfCopy where self?.doubt.withLock({ $0.answersCopies }) != true: break
+            case .request(let request), .requestInDoubt(let request), .requestOfCopy(let request):
                 // ◆ Otherwise the next start would not notice the loss of the keeper's file.
                 if directory.hasStoredRegisters, oldCopy.review() { self?.store.take(request) }
             case .reply(let reply): self?.receive(reply)
@@ -196,11 +207,11 @@ final class RegisterNode: @unchecked Sendable {
     }
 
     /// Returns once a quorum of the keepers that are asked has every value.
-    func spread(_ keepers: RegisterKeepers, asksOwnKeeper: Bool) async throws(TriremeError) {
+    func spread(_ keepers: RegisterKeepers, asksOwnKeeper: Bool, needsAll: Bool = false) async throws(TriremeError) {
         _ = try await run { [self] (_, done: @escaping RegisterScan.Done) in
             // A scan that has failed may have left reads behind.
             proposerInDoubt.calls.cancelAll()
-            own.isAsked = asksOwnKeeper
+            (own.isAsked, own.asksCopies, proposerInDoubt.calls.needsAll) = (asksOwnKeeper, needsAll, needsAll)
             proposerInDoubt.calls.learn(keepers)
             RegisterScan(proposerInDoubt, done: done).spread()
             return nil

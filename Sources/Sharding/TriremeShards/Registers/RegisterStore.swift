@@ -61,6 +61,9 @@ final class RegisterStore: @unchecked Sendable {
         }
     }
 
+    /// See ``RegisterFile/claim()``.
+    func claimFile() { queue.async { [self] in file?.claim() } }
+
     func adopt(_ keepers: RegisterKeepers) {
         queue.async { [self] in
             keeper.adopt(keepers)

@@ -13,6 +13,8 @@ package struct Datagram {
     package var batch: BatchDescriptor
     /// The version that its header names.
     package var level: UInt8 = 1
+    /// The history that its header names.
+    var history: UInt64 = 0
     /// The machines to which the switch forwards it.
     var receivers: MemberSet = MemberSet()
 
@@ -61,7 +63,7 @@ package final class DatagramPool {
         place.pointee.kind = kind
         place.pointee.from = from
         place.pointee.batch = batch
-        place.pointee.level = level
+        (place.pointee.level, place.pointee.history) = (level, 0)
         return index
     }
     package func hold(_ index: UInt32) { places[Int(index)].holds += 1 }

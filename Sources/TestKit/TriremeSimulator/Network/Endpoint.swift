@@ -26,6 +26,9 @@ package final class Endpoint {
     /// The level of the datagrams that it sends, and the highest that its program reads.
     var level: UInt8 = 1
     var newestLevel = Versions.newestLevel
+    /// See ``Network/history``.
+    @exclusivity(unchecked) var history: UInt64? = 0
+    private(set) var lastHistory: UInt64 = 0
     /// Its process froze, and another machine speaks for its member.
     var isSuperseded = false
     /// Whom its engine takes for the other members.
@@ -157,6 +160,14 @@ package final class Endpoint {
         count -= 1
         if item.kind == .sent { return .sent(token: item.index) }
         given = item.index
+        // The engine may have got its history since the datagram has arrived.
+        if wire.pool[item.index].history != history {
+            guard let found = wire.framings.history(of: wire.pool[item.index], at: replica, boundTo: history) else {
+                if case .batch(_, _, let buffer, let frame) = item.arrival { provide(buffer, at: frame) }
+                return nil
+            }
+            lastHistory = found
+        }
         if item.kind == .packet { item.arrival = port?.receive(item.index, arrivedAt: item.arrivedAt) }
         if handed != nil, case .batch(let batch, _, _, let frame) = item.arrival {
             handed!.append((frame, Int(batch.payloadBytes)))
@@ -190,6 +201,11 @@ package struct SimulatedNetwork: Network, ~Copyable {
         get { endpoint.level }
         set { endpoint.level = newValue }
     }
+    package var history: UInt64? {
+        get { endpoint.history }
+        set { endpoint.history = newValue }
+    }
+    package var lastHistory: UInt64 { endpoint.lastHistory }
     package var unicastMembers: UInt16 {
         endpoint.wire.isMulticastSilent
             ? .max >> UInt16(16 - endpoint.wire.members) & ~(1 << UInt16(endpoint.replica.rawValue))

@@ -43,7 +43,7 @@ final class Framings {
     /// Completes ``Datagram/message`` as its sender would.
     func writeHeader(of datagram: Datagram) {
         let (sender, header) = (datagram.from.index, datagram.message.baseAddress!)
-        framings[sender].level = datagram.level
+        (framings[sender].level, framings[sender].history) = (datagram.level, datagram.history)
         guard datagram.kind != .batch else { return framings[sender].write(datagram.batch, to: header) }
         let body = UnsafeRawBufferPointer(start: datagram.bytes, count: datagram.length)
         framings[sender].write(datagram.kind, body, to: header)
@@ -51,6 +51,7 @@ final class Framings {
 
     /// Nil if the message is refused. The body points into `datagram`.
     func receiveControl(_ datagram: Datagram, at receiver: ReplicaID) -> Arrival? {
+        framings[receiver.index].history = datagram.history
         guard case .control(let kind, let from, let body) = receive(datagram.message, datagram.from, receiver) else {
             return nil
         }
@@ -62,6 +63,8 @@ final class Framings {
         free.push(buffer)
         defer { _ = free.pop() }
         framings[datagram.from.index].level = datagram.level
+        framings[datagram.from.index].history = datagram.history
+        framings[receiver.index].history = datagram.history
         var offset = 0
         while offset < datagram.message.count {
             var count = 0
@@ -83,6 +86,12 @@ final class Framings {
             }
         }
         return nil
+    }
+
+    /// The history that a receiver finds in a message, unless the history that it has by now makes it refuse the message.
+    func history(of datagram: Datagram, at receiver: ReplicaID, boundTo history: UInt64?) -> UInt64? {
+        framings[receiver.index].history = history
+        return refusal(of: datagram, flipping: [], at: receiver) == nil ? framings[receiver.index].lastHistory : nil
     }
 
     /// Why a copy of the whole message is refused after `bits` were flipped in it; nil if it is accepted.

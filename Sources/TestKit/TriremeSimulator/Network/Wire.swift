@@ -159,6 +159,7 @@ package final class Wire {
             witness.sent(kind, body, from: from.replica)
         }
         let index = pool.take(kind, from: from.replica, batch: .none, level: from.level, copying: body)
+        pool[index].history = from.history ?? 0
         framings.writeHeader(of: pool[index])
         encryption?.note(index, from: from.process!, to: to)
         trace?.note(
@@ -218,6 +219,7 @@ package final class Wire {
         let bytes = UnsafeRawBufferPointer(start: payload, count: Int(batch.payloadBytes))
         let isWhole = watch(batch, payload, from: from, to: to)
         let index = pool.take(.batch, from: from.replica, batch: batch, level: from.level, copying: bytes)
+        pool[index].history = from.history ?? 0
         framings.writeHeader(of: pool[index])
         if paces { sentAt[index] = queue.now }
         if isWhole {

@@ -7,7 +7,7 @@ final class SteadyLoad: Gateway, Application {
     var batchesLeft: Int = 0
     var payloadBytes: Int = Limits.batchBytesMaximum - Limits.headerBytes
     /// The payload of the own batches that were executed.
-    private(set) var answeredBytes: Int = 0
+    var answeredBytes: Int = 0
     var hasSubscribers: Bool = false
     /// The replica's clock.
     var now: UInt64 = 0

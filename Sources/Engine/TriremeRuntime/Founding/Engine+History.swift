@@ -1,0 +1,48 @@
+// Carries out what a ``HistorySearch`` decides: the log stores it, and the engine's parts get a joiner's generation.
+import TriremeCore
+import TriremeStorage
+import TriremeTransport
+
+extension Engine where Device: ~Copyable, Wire: ~Copyable {
+    /// Each turn of a replica without a history. Returns whether it has one now.
+    mutating func findHistory(wallClock: UInt64) -> Bool {
+        guard let search else { return true }
+        if let record = search.unstored, log.history == record.history, let last = search.noteStored() {
+            settle(last)
+            return true
+        }
+        let isStoring: Bool = search.unstored != nil
+        search.turn(others: core.membership.others, now: now, wallClock: wallClock, network: &network, tally: &tally)
+        if !isStoring, log.device.isDurable { storeHistory() }
+        return false
+    }
+
+    /// A replica in memory has no superblock. Its owner stores this record in the data directory, and then calls ``storeHistory()``.
+    public var unstoredHistory: HistoryRecord? {
+        search?.unstored.flatMap { log.device.isDurable || log.history == $0.history ? nil : $0 }
+    }
+    public mutating func storeHistory() {
+        if let record = search?.unstored { log.store(record.history, joiningAs: record.joiningAs) }
+    }
+
+    private mutating func settle(_ record: HistoryRecord) {
+        search = nil
+        network.history = record.history.id
+        guard let generation = record.joiningAs else { return }
+        if !core.recalling.mayHaveLostVows {
+            note(
+                "join: the cluster exists already, so this replica fetches its state. Its votes do not count yet; \(Advice.forgottenMember)"
+            )
+        }
+        settings.generation = generation
+        core.note(.joins(as: generation))
+        // These parts keep the generation. None has done any work, since the core has been silent.
+        own = OwnLane(settings, isDurable: log.device.isDurable)
+        repair = BatchRepair(settings)
+        transfer = SnapshotTransfer(
+            settings: settings, blockBytes: log.snapshotBlockBytes, files: application.snapshotFiles)
+        bypass = ReplayBypass(settings, application: application)
+        snapshots.join(as: generation)
+        states.join(as: generation)
+    }
+}
