@@ -194,7 +194,8 @@ lint: test-setup
 	shellcheck --severity=warning $(SHELL_SCRIPTS)
 	! grep -nE '\| *grep -[A-Za-z]*q' $(SHELL_SCRIPTS)
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
-	  -I Sources/Engine/CTrireme/include -I Sources/Engine/CTrireme Sources/Engine/CTrireme Tests/CTriremeTests
+	  -I Sources/Engine/CTrireme/include -I Sources/Engine/CTrireme -I Sources/Base/CTriremeClock/include \
+	  Sources/Engine/CTrireme Sources/Base/CTriremeClock Tests/CTriremeTests
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
 	  -I Sources/Bindings/CTriremeAPI/include Sources/Bindings Examples/C Tests/CInterface Benchmarks/c Tools/*.c \
 	  Sources/Remote/CTriremeSockets Sources/Security/CTriremeCrypto Benchmarks/compare/tcp-round-trip.c Benchmarks/peers

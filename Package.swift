@@ -53,8 +53,10 @@ let base = layer(
     module("TriremeConfiguration", "TriremeCore"),
     module("TriremeStateMachine"),
     module("TriremeWire", "CTriremeMemory", "TriremeStateMachine"),
+    .target(name: "CTriremeClock"),
     .target(name: "CTriremeMemory"),
-    module("TriremeRequests", "TriremeConfiguration", "TriremeCore", "TriremeStateMachine", "TriremeWire"),
+    module(
+        "TriremeRequests", "CTriremeClock", "TriremeConfiguration", "TriremeCore", "TriremeStateMachine", "TriremeWire"),
     module(
         "TriremeTransactions", "TriremeConfiguration", "TriremeCore", "TriremeRequests", "TriremeStateMachine",
         "TriremeWire"),
@@ -77,7 +79,7 @@ let engine = layer(
     module("TriremeReports", "CTrireme", "TriremeCore", "TriremeRuntime", "TriremeStorage", "TriremeTransport"),
     module(
         "TriremePlacement", "CTrireme", "TriremeConfiguration", "TriremeRuntime", "TriremeStorage", "TriremeTransport"),
-    .target(name: "CTrireme"),
+    .target(name: "CTrireme", dependencies: ["CTriremeClock"]),
     .systemLibrary(name: "CLZ4"))
 
 /// What a service imports, and what an operator's commands need of it.

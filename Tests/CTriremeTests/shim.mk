@@ -5,9 +5,10 @@
 # Asked for when something is compiled: make test may have installed it just before.
 SHIM_CC = $(shell Tests/CTriremeTests/compiler)
 SHIM_DIRECTORY := .build/shim
-SHIM_SOURCES := $(wildcard Sources/Engine/CTrireme/*.c) $(wildcard Tests/CTriremeTests/*.c)
-SHIM_INPUTS := $(SHIM_SOURCES) $(wildcard Sources/Engine/CTrireme/*.h Sources/Engine/CTrireme/include/*.h Tests/CTriremeTests/*.h)
-SHIM_FLAGS := -std=gnu11 -O2 -g -Wall -Wextra -Werror -ISources/Engine/CTrireme/include -ISources/Engine/CTrireme -ITests/CTriremeTests
+SHIM_CODE := $(wildcard Sources/Engine/CTrireme/*.c Sources/Base/CTriremeClock/*.c)
+SHIM_SOURCES := $(SHIM_CODE) $(wildcard Tests/CTriremeTests/*.c)
+SHIM_INPUTS := $(SHIM_SOURCES) $(wildcard Sources/Engine/CTrireme/*.h Sources/Engine/CTrireme/include/*.h Sources/Base/CTriremeClock/include/*.h Tests/CTriremeTests/*.h)
+SHIM_FLAGS := -std=gnu11 -O2 -g -Wall -Wextra -Werror -ISources/Engine/CTrireme/include -ISources/Engine/CTrireme -ISources/Base/CTriremeClock/include -ITests/CTriremeTests
 SHIM_LIBRARIES := -luring -lpthread
 
 # Every call to the kernel names its site (Sources/Engine/CTrireme/faults_sites.h), so that the tests can make it fail.
@@ -47,7 +48,7 @@ $(SHIM_DIRECTORY)/tests $(SHIM_DIRECTORY)/tests-thread $(SHIM_DIRECTORY)/tests-a
 shim-measure: $(SHIM_DIRECTORY)/measure
 	$(SHIM_DIRECTORY)/measure $(SHIM_DIRECTORY)
 
-SHIM_MEASURED := Tests/CTriremeTests/measure/measure.c $(wildcard Sources/Engine/CTrireme/*.c)
+SHIM_MEASURED := Tests/CTriremeTests/measure/measure.c $(SHIM_CODE)
 $(SHIM_DIRECTORY)/measure: $(SHIM_MEASURED) $(SHIM_INPUTS)
 	@mkdir -p $(SHIM_DIRECTORY)
 	@compiler="$(SHIM_CC)" && [ -n "$$compiler" ] && echo "compiling $@ with $$compiler" && \

@@ -35,6 +35,8 @@ def import_options() -> list[str | Path]:
         *modules.ROOT.glob(".build/checkouts/*/Sources/*/include/module.modulemap"),
         *(path for path in built.glob("*.build/module.modulemap") if "umbrella" in path.read_text())]
     return ["-I", built / "Modules", "-module-cache-path", built / "ModuleCache",
+            # The shim includes this header.
+            "-Xcc", f"-I{modules.ROOT}/Sources/Base/CTriremeClock/include",
             *(word for path in maps for word in ("-Xcc", f"-fmodule-map-file={path}"))]
 
 

@@ -97,7 +97,9 @@ package final class KeeperCalls {
     }
     /// Call it when a question has got a quorum.
     func measure(_ id: ID) {
-        guard let sample = calls[id].map({ min(now() - $0.askedAt, Self.roundTripMaximum) }) else { return }
+        guard let sample = calls[id].map({ min(now().elapsed(since: $0.askedAt), Self.roundTripMaximum) }) else {
+            return
+        }
         measuredRoundTrip = max(sample, (3 * (measuredRoundTrip ?? 0) + sample) / 4)
     }
 
@@ -128,7 +130,7 @@ package final class KeeperCalls {
                     call.begin()
                     continue
                 }
-                calls[id]?.dueAt = now + min(now - call.askedAt, Self.roundTripMaximum / 2)
+                calls[id]?.dueAt = now + min(now.elapsed(since: call.askedAt), Self.roundTripMaximum / 2)
                 send(request, call.silent)
             }
         }

@@ -1,11 +1,7 @@
 // The clock of timeouts.
-import Glibc
+import CTriremeClock
 
-package func monotonicNanoseconds() -> UInt64 {
-    var time = timespec()
-    clock_gettime(CLOCK_MONOTONIC, &time)
-    return UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec)
-}
+package func monotonicNanoseconds() -> UInt64 { trm_monotonic_nanoseconds() }
 
 extension Duration {
     /// At least 0, and at most some 146 years, so that it can be added to a clock.

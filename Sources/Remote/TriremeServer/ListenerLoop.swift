@@ -3,6 +3,7 @@ import CTriremeSockets
 import Glibc
 import Trireme
 import TriremeClientProtocol
+import TriremeCore
 
 /// Only its thread uses it after ``start()``.
 final class ListenerLoop: @unchecked Sendable {
@@ -218,7 +219,7 @@ final class ListenerLoop: @unchecked Sendable {
     private func relieveOutput(_ now: UInt64) {
         defer { if outputBytes <= limits.crowdedOutputBytes { outputWasLowAt = now } }
         guard outputBytes > limits.allOutputBytes else { return }
-        let isLate = now - outputWasLowAt >= limits.timeoutNanoseconds
+        let isLate = now.elapsed(since: outputWasLowAt) >= limits.timeoutNanoseconds
         let blocked = connections.values.filter { $0.countedOutput > 0 }
         for worst in blocked.sorted(by: { $0.countedOutput > $1.countedOutput }) {
             let isReading = now - min(now, worst.drainedAt) < limits.timeoutNanoseconds / 10

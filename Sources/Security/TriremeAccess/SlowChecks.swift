@@ -33,9 +33,9 @@ final class SlowChecks: Sendable {
     }
 
     private func run(_ attempt: [UInt8], _ check: () -> User?) {
-        let start = DispatchTime.now().uptimeNanoseconds
+        let start = ContinuousClock.now
         let user = check()
-        let microseconds = (DispatchTime.now().uptimeNanoseconds - start) / 1_000
+        let microseconds = max(0, start.duration(to: .now) / .microseconds(1))
         for completion in waiters.withLock({ $0.removeValue(forKey: attempt) }) ?? [] {
             completion(user.map(Access.Verdict.admitted) ?? .refused)
         }

@@ -1,6 +1,7 @@
 // Numbers for what a command has begun through the control socket and asks about later.
 import CTrireme
 import TriremeControl
+import TriremeCore
 
 struct Tickets<Value> {
     /// A command that waits asks far more often.
@@ -22,6 +23,6 @@ struct Tickets<Value> {
     mutating func remove(_ ticket: String) -> Value? { open.removeValue(forKey: ticket)?.value }
     mutating func dropOld() {
         guard !open.isEmpty else { return }
-        open = open.filter { trm_monotonic_nanoseconds() - $0.value.askedAt < Self.idleNanoseconds }
+        open = open.filter { trm_monotonic_nanoseconds().elapsed(since: $0.value.askedAt) < Self.idleNanoseconds }
     }
 }

@@ -2,6 +2,7 @@
 import CTrireme
 import Logging
 import Synchronization
+import TriremeCore
 import TriremeStorage
 
 final class MemberShare: Sendable {
@@ -31,7 +32,7 @@ final class MemberShare: Sendable {
 
     var status: ByzantineStatus {
         var (status, at) = published.withLock { $0 }
-        if status.isReady, trm_monotonic_nanoseconds() - at > 2_000_000_000 {
+        if status.isReady, trm_monotonic_nanoseconds().elapsed(since: at) > 2_000_000_000 {
             (status.isReady, status.stall) = (false, "its thread is held up, by the service or by a snapshot")
         }
         return status

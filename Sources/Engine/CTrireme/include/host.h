@@ -7,18 +7,12 @@
 #include <stdint.h>
 #include <time.h>
 
+#include "CTriremeClock.h"
 #include "annotations.h"
 
 TRM_ASSUME_NONNULL_BEGIN
 
 // MARK: clocks
-
-/// Nanoseconds since some moment of this boot; never goes back. About 20 ns a call.
-static inline uint64_t trm_monotonic_nanoseconds(void) {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
-}
 
 /// Nanoseconds since 1970, as the machine believes. For people and for seeds, never for the protocol.
 static inline uint64_t trm_realtime_nanoseconds(void) {

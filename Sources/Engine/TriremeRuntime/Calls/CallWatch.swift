@@ -1,4 +1,5 @@
 // Finds a call into the state machine that does not return. It runs beside the reactor, which may be the thread in that call.
+import TriremeCore
 
 /// Sees the same call at one look after another, so the threads that execute read no clock for it. One thread at a time.
 public struct CallWatch {
@@ -27,7 +28,7 @@ public struct CallWatch {
     public init(_ notes: CallNotes) { self.notes = notes }
 
     public mutating func look(now: UInt64) {
-        let passed = min(now - (lookedAt ?? now), Self.gapNanoseconds)
+        let passed = min(now.elapsed(since: lookedAt ?? now), Self.gapNanoseconds)
         lookedAt = now
         let looks = longest?.looks ?? 0
         (stuck, longest, longestNanoseconds) = (nil, nil, 0)
@@ -45,7 +46,7 @@ public struct CallWatch {
     /// Looks, and leaves the result for `trireme status`. Returns a line for the log, if one is due.
     public mutating func review(now: UInt64, isReady: Bool) -> LogLine? {
         let (former, paused) = (stuck, longest)
-        if isReady { readyNanoseconds += min(now - (lookedAt ?? now), Self.gapNanoseconds) }
+        if isReady { readyNanoseconds += min(now.elapsed(since: lookedAt ?? now), Self.gapNanoseconds) }
         if readyNanoseconds >= Self.provenNanoseconds { notes.stopCopying() }
         look(now: now)
         guard stuck != nil || former != nil else {
@@ -65,7 +66,7 @@ public struct CallWatch {
                 )
             }
         }
-        if let toldAt, now - toldAt < Self.repeatNanoseconds { return nil }
+        if let toldAt, now.elapsed(since: toldAt) < Self.repeatNanoseconds { return nil }
         toldAt = now
         return .warning(
             "\(stuck.call.subject): this replica is not ready, since \(stuck.sentence); look for an endless loop, a lock or I/O in it"
@@ -77,7 +78,7 @@ public struct CallWatch {
         guard pause.call.kind != .agent, longestNanoseconds < pause.nanoseconds,
             pause.nanoseconds >= Self.pause.nanoseconds,
             looks >= Self.pause.looks,
-            pauseToldAt.map({ now - $0 >= Self.repeatNanoseconds }) != false
+            pauseToldAt.map({ now.elapsed(since: $0) >= Self.repeatNanoseconds }) != false
         else { return nil }
         pauseToldAt = now
         return .warning(

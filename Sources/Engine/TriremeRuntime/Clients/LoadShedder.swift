@@ -1,4 +1,5 @@
 // Decides which of the connections that wait for room are refused (docs/operating/overload.md). Time is a value, in nanoseconds.
+import TriremeCore
 
 /// One port's thread owns it. A burst or a pause refuses nobody: the queue has to stay too long for a while.
 package struct LoadShedder: Sendable {
@@ -26,9 +27,8 @@ package struct LoadShedder: Sendable {
             return []
         }
         let since: UInt64 = longSince ?? now
-        precondition(since <= now, "the clock ran backwards")
         longSince = since
-        guard isShedding(now: now) || now - since >= span - wait else { return [] }
+        guard isShedding(now: now) || now.elapsed(since: since) >= span - wait else { return [] }
         shedsUntil = now + span
         return overdue
     }

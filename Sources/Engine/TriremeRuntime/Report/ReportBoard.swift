@@ -1,6 +1,7 @@
 // Where a replica's thread leaves its latest report for the other threads of the process.
 import CTrireme
 import Synchronization
+import TriremeCore
 
 public final class ReportBoard: Sendable {
     private struct State {
@@ -15,7 +16,7 @@ public final class ReportBoard: Sendable {
 
         var current: ReplicaReport {
             var report = report
-            if !isClosed, let putAt, trm_monotonic_nanoseconds() - putAt > Readiness.hungNanoseconds {
+            if !isClosed, let putAt, trm_monotonic_nanoseconds().elapsed(since: putAt) > Readiness.hungNanoseconds {
                 report.readiness = .hung
             }
             if let stuck { report.note(stuck: stuck) }

@@ -81,7 +81,7 @@ package final class HostSite: AdminPages {
         let isDue = state.withLock { state in
             defer { state.seconds += 1 }
             return state.seconds % Self.idleSampleSeconds == 0
-                || trm_monotonic_nanoseconds() - state.askedAt < Self.watchedNanoseconds
+                || trm_monotonic_nanoseconds().elapsed(since: state.askedAt) < Self.watchedNanoseconds
         }
         if isDue { for (_, site) in sites { site.sample() } }
     }

@@ -3,6 +3,7 @@ import CTrireme
 import FoundationEssentials
 import Synchronization
 import Trireme
+import TriremeCore
 import TriremeText
 
 package final class OtherMembers: Sendable {
@@ -51,7 +52,7 @@ package final class OtherMembers: Sendable {
         let look = looks.withLock { looks in
             // Under the lock, so that no other request has noted a later time.
             let now = trm_monotonic_nanoseconds()
-            looks = looks.filter { now - $0.value.at < Self.intervalNanoseconds }
+            looks = looks.filter { now.elapsed(since: $0.value.at) < Self.intervalNanoseconds }
             if let recent = looks[caller.name] { return recent.look }
             let look = Look { await askNow(places, caller.credentials) }
             looks[caller.name] = (look, now)

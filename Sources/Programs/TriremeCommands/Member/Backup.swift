@@ -293,7 +293,7 @@ struct ByteProgress {
     }
     mutating func wait(_ line: @autoclosure () -> String) {
         let now = trm_monotonic_nanoseconds()
-        guard now - toldAt >= Self.interval else { return }
+        guard now >= toldAt + Self.interval else { return }
         toldAt = now
         Terminal.complain(line())
     }

@@ -1,5 +1,6 @@
 // The session in which a client's commands go: opened for the first one, kept alive, and renewed. Pure.
 import TriremeClientProtocol
+import TriremeCore
 
 struct ClientSession {
     enum Request: Equatable {
@@ -38,7 +39,7 @@ struct ClientSession {
             usedAt = now
             return .openSession(idleMicroseconds: idleNanoseconds / 1_000)
         }
-        guard isClosing || now - usedAt >= idleNanoseconds / 3 else { return nil }
+        guard isClosing || now.elapsed(since: usedAt) >= idleNanoseconds / 3 else { return nil }
         inFlight = isClosing ? .close : .keepAlive(number)
         usedAt = now
         return isClosing

@@ -1,4 +1,5 @@
 // Requests that have met a lock, between two attempts. Pure.
+import TriremeCore
 
 /// The service has not executed such a request, so the next attempt is a new request with the same tag.
 struct LockWaiters {
@@ -34,7 +35,7 @@ struct LockWaiters {
         switch terms.atLock {
         case .fails: return nil
         case .waits: next.atLock = .hasWaited(since: now)
-        case .hasWaited(let since): if now - since >= timeout { return nil }
+        case .hasWaited(let since): if now.elapsed(since: since) >= timeout { return nil }
         }
         return next
     }
@@ -43,7 +44,7 @@ struct LockWaiters {
         byteCount += waiter.bytes.count
         spentUntil =
             max(now, spentUntil) + Self.nanosecondsForAttempt + Self.nanosecondsForByte * UInt64(waiter.bytes.count)
-        if case .hasWaited(let since) = waiter.terms.atLock, spentUntil - since < Self.eagerNanoseconds {
+        if case .hasWaited(let since) = waiter.terms.atLock, spentUntil.elapsed(since: since) < Self.eagerNanoseconds {
             eager.append(waiter)
         } else {
             pausing.append((max(now + Self.pauseNanoseconds, spentUntil), waiter))

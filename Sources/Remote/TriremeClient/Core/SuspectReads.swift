@@ -1,5 +1,6 @@
 // The reads that a replica has named on one connection, and which of them are to blame when that ends. Pure.
 import TriremeClientProtocol
+import TriremeCore
 
 package struct SuspectReads {
     /// More than a replica has threads.
@@ -20,7 +21,7 @@ package struct SuspectReads {
 
     /// Whether the reads in flight could stall the next replica. This one may have refused them and recovered, so a recent stall counts too.
     package func mayStall(isBroken: Bool) -> Bool {
-        stuckAt.map { statusAt - $0 <= Self.stuckMemory } ?? false || !running.isEmpty && !isBroken
+        stuckAt.map { statusAt.elapsed(since: $0) <= Self.stuckMemory } ?? false || !running.isEmpty && !isBroken
     }
 
     package mutating func note(_ read: FatalRead) { if named.count < Self.countMaximum { named.append(read) } }
@@ -37,6 +38,8 @@ package struct SuspectReads {
 
     /// - Parameter stall: a read that the replica has named for so many nanoseconds has stalled it.
     package func fatal(isBroken: Bool, stall: UInt64) -> [FatalRead] {
-        named + running.filter { isBroken || statusAt - $0.since >= min(stall, Self.stallMaximum) }.map(\.read)
+        named
+            + running.filter { isBroken || statusAt.elapsed(since: $0.since) >= min(stall, Self.stallMaximum) }.map(
+                \.read)
     }
 }

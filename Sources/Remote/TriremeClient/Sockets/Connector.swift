@@ -2,6 +2,7 @@
 import CTriremeSockets
 import Glibc
 import TriremeClientProtocol
+import TriremeCore
 
 final class Connector {
     static let tickNanoseconds: UInt64 = 50_000_000
@@ -264,7 +265,7 @@ final class Connector {
     private func tick() throws(TriremeError) {
         let now = monotonicNanoseconds()
         // The descriptor's timer may be a little early.
-        guard now - tickedAt >= Self.tickNanoseconds * 9 / 10 else { return }
+        guard now.elapsed(since: tickedAt) >= Self.tickNanoseconds * 9 / 10 else { return }
         let passed = min(now - tickedAt, Self.gapMaximum)
         (tickedAt, ticks) = (now, ticks + 1)
         (unserved, downtime) = conversation.outstanding == 0 ? (0, 0) : (unserved + passed, downtime + passed)

@@ -275,7 +275,8 @@ final class RegisterNode: @unchecked Sendable {
             body(proposer)
             guard case let due = min(proposer.calls.alarm, proposerInDoubt.calls.alarm), due < alarm else { return }
             alarm = due
-            queue.asyncAfter(deadline: DispatchTime(uptimeNanoseconds: due * 1_000)) { [weak self] in
+            let wait = (due * 1_000).elapsed(since: monotonicNanoseconds())
+            queue.asyncAfter(deadline: .now() + .nanoseconds(Int(wait))) { [weak self] in
                 guard let self, alarm == due else { return }
                 alarm = .max
                 onQueue { [self] in
