@@ -50,6 +50,18 @@ import TriremeClientProtocol
         #expect(verdicts == [nil, wasWelcomed ? nil : .unauthenticated, nil, .unauthenticated])
     }
 
+    @Test(arguments: [true, false]) func theReplicasClockIsLearntAgainOnlyAfterAJump(hasJumped: Bool) {
+        let (second, hour): (UInt64, UInt64) = (1_000_000, 3_600_000_000)
+        var clock = ReplicaClock()
+        clock.note(7 * second, now: 0)
+        // The client's clock shows an hour more. Without a jump, these statuses have waited in the socket.
+        for status in 1...3 as ClosedRange<UInt64> {
+            clock.note((7 + status) * second, now: (hour + (hasJumped ? status * second : 0)) * 1_000)
+        }
+        let deadline = clock.translate(Deadline.localBit | (hour + 4 * second)) & ~Deadline.localBit
+        #expect((deadline + second / 2) / second == (hasJumped ? 11 : 3_610))
+    }
+
     @Test func aDeadlineIsNeverLateOnTheReplicasClock() {
         var clock = ReplicaClock()
         // The replica's clock is 7 s ahead, and its messages take 900, 100 and 500 µs.
