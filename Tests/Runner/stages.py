@@ -93,6 +93,7 @@ REGULAR: list[Stage] = [
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
              "founding recover returning replacing shards moves comparing contained c-library operable container simulator consortium", "processes"),
     *(Stage(f"released-{part}", f"Tests/Compatibility/run {part}", Load.WAITS, ("build",), "compatibility processes") for part in ("data", "names", "c")),
+    *scripts("clocks", "processes"),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),
     Stage("lint", "make lint", Load.COMPUTES),
     Stage("mutants-check", "Tests/Mutants/run --check", Load.COMPUTES, ("build",)),

@@ -13,10 +13,14 @@ private struct Watch {
     let members: Int
     var now: UInt64 = 5_000_000_000
     var ownError: Int64 = 0
+    /// How far the own monotonic clock is ahead of `now`, in microseconds.
+    var monotonicError: Int64 = 0
+    /// Those that it hears.
+    var partners: MemberSet
     var orderTime: UInt64 = 0
 
     init(members: Int = 3) {
-        self.members = members
+        (self.members, partners) = (members, MemberSet(1..<members))
         clock = AgreedClock(CoreConfiguration(quorums: try! .standard(members: members), me: ReplicaID(0)))
         pass()
     }
@@ -25,10 +29,29 @@ private struct Watch {
 
     mutating func pass(milliseconds: UInt64 = 0, paused: Bool = false) {
         now += milliseconds * 1_000_000
-        clock.advance(now: now, wallClock: UInt64(truth + ownError), paused: paused ? milliseconds * 1_000_000 : 0)
-        clock.review(
-            orderTime: orderTime, members: .first(members), partners: MemberSet(1..<members),
-            mayStampAlone: members == 1)
+        turn(paused: paused ? milliseconds * 1_000_000 : 0)
+    }
+    private mutating func turn(paused: UInt64) {
+        clock.advance(
+            now: UInt64(Int64(now) + 1_000 * monotonicError), wallClock: UInt64(truth + ownError), paused: paused)
+        clock.review(orderTime: orderTime, members: .first(members), partners: partners, mayStampAlone: members == 1)
+    }
+    /// Both own clocks jump ahead, which the engine takes for a pause.
+    mutating func jump(by microseconds: Int64) {
+        (ownError, monotonicError) = (ownError + microseconds, monotonicError + microseconds)
+        turn(paused: UInt64(microseconds) * 1_000)
+    }
+    /// The partners answer its requests for 150 ms. Returns the errors of all times that it would have stamped.
+    mutating func ask(errors: [Int: Int64] = [:]) -> Set<Int64> {
+        var seen = [error]
+        for _ in 0..<15 {
+            pass(milliseconds: 10)
+            for member in partners {
+                hear(member.index, error: errors[member.index] ?? 0)
+                seen.append(error)
+            }
+        }
+        return Set(seen.compactMap(\.self))
     }
     mutating func hear(_ member: Int, error: Int64 = 0, takenAt: UInt64? = nil) {
         let reading = ClockReading(
@@ -58,7 +81,7 @@ private struct Watch {
     @Test func offsetsOutliveSilence() {
         var watch = Watch()
         for member in 1...2 { watch.hear(member) }
-        watch.ownError = year
+        watch.ownError = -year
         watch.pass(milliseconds: 3_600_000)
         #expect(watch.error == 0)
     }
@@ -71,6 +94,7 @@ private struct Watch {
         for _ in 0..<3 {
             watch.ownError = wrong == 0 ? jump : 0
             watch.pass(milliseconds: 5_000)
+            watch.pass(milliseconds: 10)
             watch.hear(1, error: wrong == 1 ? jump : 0)
             #expect(watch.error == 0 && watch.clock.isInDoubt == true)
         }
@@ -116,7 +140,92 @@ private struct Watch {
         for member in 1...2 { watch.hear(member) }
         watch.pass(milliseconds: 60_000, paused: true)
         for member in 1...2 { watch.hear(member, error: -60 * second) }
+        #expect(watch.error == nil, "the own clock may have jumped")
+        watch.pass(milliseconds: 1)
+        for member in 1...2 { watch.hear(member, error: -second / 10) }
         #expect(watch.error == 0)
+    }
+
+    @Test(arguments: [2, 3, 5], [second, 3_600 * second]) func aJumpOfBothOwnClocksMovesNothing(
+        members: Int, jump: Int64
+    ) {
+        var watch = Watch(members: members)
+        #expect(watch.ask() == [0])
+        watch.jump(by: jump)
+        #expect(watch.ask() == [0] && watch.clock.offset(of: ReplicaID(0)) == jump)
+    }
+
+    @Test func shortJumpsAddUpToAGap() {
+        var watch = Watch()
+        _ = watch.ask()
+        for _ in 0..<5 { watch.jump(by: 3 * second / 10) }
+        #expect(watch.ask() == [0])
+    }
+
+    @Test func aSilentMembersOffsetDoesNotSideWithAJump() {
+        var watch = Watch()
+        _ = watch.ask()
+        watch.partners = MemberSet([1])
+        watch.jump(by: 3_600 * second)
+        #expect(watch.ask() == [0] && watch.clock.offset(of: ReplicaID(2)) == nil)
+    }
+
+    @Test func aMemberThatWasNeverHeardOutvotesAJump() {
+        var watch = Watch()
+        watch.hear(1)
+        (watch.partners, watch.orderTime) = (MemberSet([2]), UInt64(watch.truth))
+        watch.pass(milliseconds: 1_000)
+        watch.jump(by: 3_600 * second)
+        #expect(watch.ask() == [0])
+    }
+
+    @Test func twoOfFiveThatJumpTogetherWaitForTheOthers() {
+        var watch = Watch(members: 5)
+        _ = watch.ask()
+        watch.jump(by: 3_600 * second)
+        #expect(watch.ask(errors: [1: 3_600 * second]) == [0])
+    }
+
+    @Test func aJumpDoesNotMoveATimeThatLeads() {
+        var watch = Watch()
+        watch.orderTime = UInt64(watch.truth + 8 * 3_600 * second)
+        _ = watch.ask()
+        watch.jump(by: 3_600 * second)
+        let errors = watch.ask()
+        #expect(!errors.isEmpty && errors.allSatisfy { abs($0 - 8 * 3_600 * second) < second })
+    }
+
+    @Test func aPauseThatAWrongClocksMemberHasSeenCounts() {
+        var watch = Watch(members: 2)
+        _ = watch.ask()
+        _ = watch.ask(errors: [1: -600 * second])
+        watch.pass(milliseconds: 60_000, paused: true)
+        #expect(watch.ask(errors: [1: -600 * second]) == [0])
+    }
+
+    @Test func aQueueThatDrainsAfterAPauseProvesNoJump() {
+        var watch = Watch()
+        _ = watch.ask()
+        let pausedAt = watch.now
+        watch.pass(milliseconds: 60_000, paused: true)
+        for reading in 1...50 as ClosedRange<UInt64> {
+            watch.pass(milliseconds: 10)
+            let takenAt = pausedAt + reading * 100_000_000
+            for member in 1...2 { watch.hear(member, error: -Int64(watch.now - takenAt) / 1_000, takenAt: takenAt) }
+            #expect(watch.error == nil)
+        }
+        #expect(watch.ask() == [0])
+    }
+
+    /// The monotonic clock has not counted the suspend, and a reading from before it waits in the socket.
+    @Test func afterASuspendOnlyFreshReadingsCount() {
+        var watch = Watch()
+        _ = watch.ask()
+        let suspendedAt = watch.now
+        watch.monotonicError = -3_600 * second
+        watch.pass(milliseconds: 3_600_000)
+        for member in 1...2 { watch.hear(member, error: -3_600 * second, takenAt: suspendedAt + 1) }
+        #expect(watch.ask() == [0])
     }
 
     @Test func aDelayedReadingCountsOnlyIfTheDelayLasts() {

@@ -15,6 +15,8 @@ public struct AgreedClock: Sendable {
     private static let silenceNanoseconds: UInt64 = 1_000_000_000
     /// How soon a request for missing readings is repeated. It is also how long a socket may hold old readings after a pause.
     private static let briefNanoseconds: UInt64 = 10_000_000
+    /// After a gap, readings that have looked equally delayed for so long show that the own clock has jumped.
+    private static let jumpProofNanoseconds: UInt64 = 100_000_000
 
     private struct Known {
         var start: Generation
@@ -23,8 +25,8 @@ public struct AgreedClock: Sendable {
         var heardAt: UInt64
         /// The member's wall clock less its own monotonic one. It changes when that clock is set, and not when a reading is delayed.
         var setting: Int64 = 0
-        /// Since when its readings have looked delayed.
-        var lateSince: UInt64?
+        /// Since when its readings have looked delayed, and the offset of the first of those.
+        var late: (since: UInt64, offset: Int64)?
     }
 
     private let me: ReplicaID
@@ -35,6 +37,7 @@ public struct AgreedClock: Sendable {
     private var clocks = InlineArray<16, Known?>(repeating: nil)
     private var firstHeardAt: UInt64?
     private var resumedUntil: UInt64 = 0
+    private var gap: ClockGap = ClockGap()
     /// Whether the own clock stamps alone, as below ``Versions/clockLevel``.
     private var isAlone = true
     /// What the clocks agree on; `nil` while too few are known.
@@ -61,13 +64,14 @@ public struct AgreedClock: Sendable {
     public var time: UInt64? {
         @_addressableSelf get {
             guard !isAlone else { return wallClock }
-            guard let offset else { return nil }
+            guard let offset, gap.endedAt == nil else { return nil }
             return UInt64(max(0, monotonic + offset, leadingTime ?? 0))
         }
     }
     /// How far a member's clock is ahead of what the clocks agree on; `nil` where that is not known.
     public func offset(of member: ReplicaID) -> Int64? {
-        guard !isAlone, let offset, let clock = clocks[member.index] else { return nil }
+        guard !isAlone, gap.endedAt == nil, !gap.stale.contains(member), let offset, let clock = clocks[member.index]
+        else { return nil }
         return clock.offset - offset
     }
     /// How far the order's time is ahead of the clocks; 0 where it follows them.
@@ -80,9 +84,21 @@ public struct AgreedClock: Sendable {
 
     /// - Parameter paused: nanoseconds since the last call in which this replica did not run.
     public mutating func advance(now: UInt64, wallClock: UInt64, paused: UInt64 = 0) {
+        let hasStepped = wallClock > self.wallClock &+ (now &- self.now &+ ClockGap.leastNanoseconds) / 1_000
         self.now = now
         self.wallClock = wallClock
         if paused > Self.briefNanoseconds { resumedUntil = now + Self.briefNanoseconds }
+        if paused > 0 && gap.notePause(paused) || hasStepped { openGap(hasStepped: hasStepped) }
+    }
+
+    @inline(never)
+    private mutating func openGap(hasStepped: Bool) {
+        var known = MemberSet()
+        for index in clocks.indices where clocks[index] != nil && index != me.index {
+            known.insert(ReplicaID(index))
+            clocks[index]?.late = nil
+        }
+        gap.open(known: known, hasStepped: hasStepped, now: now)
     }
 
     // MARK: Readings
@@ -95,23 +111,45 @@ public struct AgreedClock: Sendable {
     public mutating func take(_ reading: ClockReading, from member: ReplicaID, roundTripNanoseconds: UInt64) {
         let offset = Self.bounded(reading.wallClock) + Int64(roundTripNanoseconds / 2_000) - monotonic
         let setting = Self.bounded(reading.wallClock) - Int64(reading.takenAt / 1_000)
+        // By how much the own monotonic clock has gained on the member's since its last reading.
+        var gain: Int64?
         if let known = clocks[member.index] {
             guard (known.start, known.takenAt) < (reading.start, reading.takenAt) else { return }
+            let (isStale, isFarBehind) = (gap.stale.contains(member), known.offset - offset > Self.tolerance / 2)
+            if isStale, gap.hasStepped, let end = gap.endedAt, now < end + Self.briefNanoseconds { return }
+            let looksDelayed = isFarBehind && known.start == reading.start && abs(setting - known.setting) <= Self.step
             // It may have waited in the socket for as long as the pause took.
-            if now < resumedUntil, offset < known.offset { return }
-            // Or in a queue, or its sender was stopped. If that lasts, both of the member's clocks have stood still.
-            if known.start == reading.start, abs(setting - known.setting) <= Self.step,
-                known.offset - offset > Self.tolerance / 2
-            {
-                let since = known.lateSince ?? now
-                clocks[member.index]?.lateSince = since
-                guard now - since > Self.silenceNanoseconds else { return }
+            if now < resumedUntil, offset < known.offset, !(isStale && looksDelayed) {
+                if !isFarBehind { confirm(member, gain: 0) }
+                return
             }
+            // Or in a queue, or its sender was stopped. If that lasts, both of the member's clocks have stood still, or the own one has jumped.
+            if looksDelayed {
+                var late = known.late ?? (now, offset)
+                // A queue that drains gives ever higher offsets.
+                if isStale, offset - late.offset > Self.step / 2 { late = (now, offset) }
+                clocks[member.index]?.late = late
+                guard now - late.since > (isStale ? Self.jumpProofNanoseconds : Self.silenceNanoseconds) else { return }
+            }
+            if known.start == reading.start { gain = (known.offset - offset) + (setting - known.setting) }
         }
         clocks[member.index] = Known(
             start: reading.start, takenAt: reading.takenAt, offset: offset, heardAt: now, setting: setting)
         firstHeardAt = firstHeardAt ?? now
+        confirm(member, gain: gain)
+    }
+
+    /// A member's offset is up to date. The time so far has gone on through a gap only as far as that member's monotonic clock has.
+    ///
+    /// - Parameter gain: of the own monotonic clock on the member's; `nil` if this start of the member was not heard before the gap.
+    private mutating func confirm(_ member: ReplicaID, gain: Int64?) {
         lacking.remove(member)
+        let doubtful = Int64(gap.noteReading(of: member) / 1_000)
+        guard doubtful > 0 else { return }
+        let jump = min(max(0, gain ?? doubtful), doubtful)
+        offset? -= jump
+        lead?.at += jump
+        if gain == nil { hasAgreed = false }
     }
 
     /// Whether this replica sends its reading now.
@@ -140,21 +178,33 @@ public struct AgreedClock: Sendable {
         if let former = clocks[me.index], abs(own - former.offset) > Self.step { dueAt = now }
         clocks[me.index] = Known(start: .zero, takenAt: now, offset: own, heardAt: now)
 
-        var sorted = InlineArray<16, Int64>(repeating: 0)
         var known = MemberSet()
-        for member in members {
+        for member in members where clocks[member.index] != nil { known.insert(member) }
+        let fresh = known.subtracting(gap.stale)
+        let missing = partners.subtracting(fresh)
+        if !missing.isSubset(of: lacking) { dueAt = now }
+        lacking = missing
+
+        let hasFreshReading = fresh.contains { $0 != me }
+        if let end = gap.endedAt {
+            // The first to answer may share the machine, and so the jump.
+            guard missing.isEmpty || now >= end + waitNanoseconds, hasFreshReading || mayStampAlone else { return }
+            gap.close()
+        }
+        // For a replica that is a quorum by itself and hears nobody, stale offsets still outvote its own wall clock.
+        if hasFreshReading || !mayStampAlone { known = fresh }
+
+        var (sorted, count) = (InlineArray<16, Int64>(repeating: 0), 0)
+        for member in known {
             guard let clock = clocks[member.index] else { continue }
-            var place = known.count
+            var place = count
             while place > 0, sorted[place - 1] > clock.offset {
                 sorted[place] = sorted[place - 1]
                 place -= 1
             }
             sorted[place] = clock.offset
-            known.insert(member)
+            count += 1
         }
-        let missing = partners.subtracting(known)
-        if !missing.isSubset(of: lacking) { dueAt = now }
-        lacking = missing
 
         let order = Self.bounded(orderTime)
         isInDoubt = known.count == 2 && sorted[1] - sorted[0] > Self.tolerance

@@ -53,6 +53,11 @@ package struct RoundTrips: ~Copyable {
         estimates[member].least = min(estimates[member].least, estimates[member].latest)
     }
 
+    /// The statuses that have left so far are not timed, since the clock may have jumped.
+    mutating func forgetSent() {
+        for member in estimates.indices { estimates[member].next = count }
+    }
+
     /// By how much the member's last echo took longer than its round trip.
     @_addressableSelf func delay(of member: Int) -> UInt64 { estimates[member].latest - self[member] }
 

@@ -121,7 +121,10 @@ public struct Timeouts: ~Copyable {
         let most = min(2 * timing.stuckNanoseconds, timing.longestNanoseconds / 3)
         batchNanoseconds = rate == 0 ? 0 : min(UInt64(Limits.batchBytesMaximum) * 1_000_000_000 / rate, most)
     }
-    package mutating func notePause(_ nanoseconds: UInt64) { lateness.notePause(nanoseconds) }
+    package mutating func notePause(_ nanoseconds: UInt64) {
+        lateness.notePause(nanoseconds)
+        if nanoseconds > ClockGap.leastNanoseconds { roundTrips.forgetSent() }
+    }
     package mutating func noteGone(_ member: ReplicaID) { lateness.noteGone(member) }
     package mutating func excuse(_ member: ReplicaID, until: UInt64) { lateness.excuse(member, until: until) }
     /// See ``Lateness/noteWord(of:allowed:isNew:now:)``.
