@@ -16,6 +16,8 @@ package final class TimeCheck {
     private var checkedCommands = 0
     /// Two clocks of a new cluster that disagree have nothing to go by, so its time may be too early at first.
     private var wasOnTime = false
+    /// For how long one machine's clocks have stood still, in microseconds. Its replica cannot notice that, so its stamps may be so much too early.
+    private var lostTime: UInt64 = 0
 
     package init(referee: Referee, step: UInt64, knowsTruth: Bool) {
         self.referee = referee
@@ -31,6 +33,8 @@ package final class TimeCheck {
     func leap(by microseconds: UInt64, at moment: UInt64) {
         leaps.append((moment, leaps[leaps.count - 1].total + microseconds))
     }
+
+    func allowLag(of microseconds: UInt64) { lostTime += microseconds }
 
     /// Looks at what was executed since the last call. Its slots are known as decided.
     package func check(_ ledger: Ledger, _ entries: DecidedEntries, now: UInt64) {
@@ -55,7 +59,7 @@ package final class TimeCheck {
             "\(Ledger.describe(item)) sees a time \((item.timestamp - truth(at: now)) / 1_000) ms in the future")
         while checkedCommands < book.order.count, book.order[checkedCommands].slot <= item.slot {
             let submitted = truth(at: book.commands[Int(book.order[checkedCommands].command)].submittedAt)
-            let isOnTime = item.timestamp + Self.tolerance >= submitted
+            let isOnTime = item.timestamp + Self.tolerance + lostTime >= submitted
             referee.demand(
                 isOnTime || !wasOnTime,
                 "\(Ledger.describe(item)) sees a time \((submitted - item.timestamp) / 1_000) ms before a command of it was submitted"

@@ -24,6 +24,8 @@ struct ReadSchedule {
     /// Whether this turn's reads are submitted before its commands.
     mutating func goesFirst() -> Bool { random.below(2) == 0 }
 
+    mutating func skip(_ nanoseconds: UInt64) { nextArrival += nanoseconds }
+
     /// Submits the reads that have come by `now`. Half of them go to the client that only reads.
     mutating func submit(now: UInt64, isPaused: Bool, reader: SimulatedClient, writers: [SimulatedClient]) {
         while nextArrival <= now {

@@ -113,6 +113,12 @@ package final class SimulatedClients {
     func beginLastRead() -> Bool { schedule?.beginLastRead() ?? false }
     var hasReadLast: Bool { reader?.hasReadLast ?? true }
 
+    /// The replica's clock jumps ahead. No commands or reads come for that time.
+    func skip(_ nanoseconds: UInt64) {
+        nextArrival += nanoseconds
+        schedule?.skip(nanoseconds)
+    }
+
     /// Submits what has come by now.
     package func beforeTurn(now: UInt64) {
         self.now = now

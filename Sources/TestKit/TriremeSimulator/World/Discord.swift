@@ -28,7 +28,7 @@ extension Scenario {
 }
 
 extension World {
-    private static var year: Int64 { 31_557_600_000_000 }
+    static var year: Int64 { 31_557_600_000_000 }
 
     /// Sets all clocks right, within 20 ms, but for the wrong one.
     func setClocks(wrong: Int) {
@@ -41,6 +41,7 @@ extension World {
 
     /// What happens beside the faults.
     func sowDiscord() {
+        guard !disturbClocks() else { return }
         switch random.below(12) {
         case 0, 1, 2: if let wrong = scenario.wrongClock { setClock(of: wrong, offBy: drawClockError()) }
         case 3: if let wrong = scenario.wrongClock { setClock(of: wrong, offBy: 0) }

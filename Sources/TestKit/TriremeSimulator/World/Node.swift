@@ -69,6 +69,7 @@ final class Node {
     private(set) var clockRate: UInt64
     private var clockStart: UInt64
     private var clockSince: UInt64 = 0
+    private var steady: SteadyClock = SteadyClock()
     var wallOffset: Int64
     var wallTickMicroseconds: UInt64 = 1
     /// Stays down until everything is healed.
@@ -103,7 +104,7 @@ final class Node {
             replica, image: self.image, clockRate: clockRate, clockStart: clockStart, wallOffset: wallOffset)
         (other.clockSince, other.incarnation) = (clockSince, incarnation)
         (other.commitIndex, other.executedSlot) = (commitIndex, executedSlot)
-        other.isWitness = isWitness
+        (other.isWitness, other.steady) = (isWitness, steady)
         swap(&other.participant, &participant)
         swap(&other.endpoint, &endpoint)
         swap(&other.application, &application)
@@ -112,23 +113,27 @@ final class Node {
         return other
     }
 
-    /// This replica's monotonic clock at a moment of the world.
-    func local(_ time: UInt64) -> UInt64 { clockStart + (time - clockSince) * clockRate / 1_024 }
+    /// The kernel's monotonic clock at a moment of the world.
+    func kernelClock(_ time: UInt64) -> UInt64 { clockStart + time.elapsed(since: clockSince) * clockRate / 1_024 }
+    /// What this replica reads as its monotonic clock now.
+    func local(_ time: UInt64) -> UInt64 { steady.read(kernel: kernelClock(time)) }
     /// The first moment of the world at which the clock shows `local`.
     func world(_ local: UInt64) -> UInt64 {
         guard local < .max / 2_048 else { return .max }
-        return local <= clockStart
-            ? clockSince : clockSince + ((local - clockStart) * 1_024 + clockRate - 1) / clockRate
+        guard let kernel = steady.kernelTime(showing: local) else { return 0 }
+        return clockSince + (kernel.elapsed(since: clockStart) * 1_024 + clockRate - 1) / clockRate
     }
     /// Its wall clock, in microseconds since 1970; some are years off.
     func wall(_ time: UInt64) -> UInt64 {
-        let exact = UInt64(Int64(1_800_000_000_000_000 + local(time) / 1_000) + wallOffset)
+        let exact = UInt64(Int64(1_800_000_000_000_000 + kernelClock(time) / 1_000) + wallOffset)
         return exact - exact % wallTickMicroseconds
     }
     /// The monotonic clock goes on from where it is at another speed.
     func changeRate(_ rate: UInt64, at time: UInt64) {
-        clockStart = local(time)
+        clockStart = kernelClock(time)
         clockSince = time
         clockRate = rate
     }
+    /// The kernel's clock shows `value` until that moment, and goes on from there. The wall clock moves with it.
+    func setKernelClock(to value: UInt64, until time: UInt64) { (clockStart, clockSince) = (value, time) }
 }
