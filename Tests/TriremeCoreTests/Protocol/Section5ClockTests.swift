@@ -67,6 +67,7 @@ private struct Watch {
             for error in [-20 * year, 20 * year] {
                 var watch = Watch(members: members)
                 watch.ownError = wrong == 0 ? error : 0
+                watch.pass()
                 for member in 1..<members { watch.hear(member, error: member == wrong ? error : 0) }
                 #expect(watch.error == 0 && watch.clock.offset(of: ReplicaID(wrong)) == error)
             }
