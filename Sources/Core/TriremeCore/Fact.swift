@@ -27,6 +27,8 @@ public enum Fact {
     case linkShare(bytesPerSecond: UInt64)
     /// The members whose states a majority has outvoted. None of them is promoted.
     case outvoted(MemberSet)
+    /// A simulation has set all wall clocks ahead to this time, and tells each replica the others' readings. That step is no gap.
+    case skippedTime(wallClock: UInt64)
     /// Whether the operator has rejected this replica's state, so that it takes another member's snapshot.
     case rejectsState(Bool)
     /// Whether the state machine is taking an installed snapshot. Nothing is executed meanwhile.

@@ -171,6 +171,7 @@ public struct ReplicaCore: ~Copyable {
         case .slowLinks(let members): timeouts.slowLinks = members
         case .linkShare(let rate): timeouts.noteLinkShare(bytesPerSecond: rate)
         case .outvoted(let members): outvoted = members
+        case .skippedTime(let wallClock): clock.skip(to: wallClock)
         case .rejectsState(let isRejected): snapshot.isRejected = isRejected
         case .restoresSnapshot(let isRestoring): reports.isRestoring = isRestoring
         case .writesLargeSnapshot(let isWriting): reports.writesLargeSnapshot = isWriting

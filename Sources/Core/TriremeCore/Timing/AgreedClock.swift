@@ -91,6 +91,9 @@ public struct AgreedClock: Sendable {
         if paused > 0 && gap.notePause(paused) || hasStepped { openGap(hasStepped: hasStepped) }
     }
 
+    /// See ``Fact/skippedTime(wallClock:)``.
+    mutating func skip(to wallClock: UInt64) { self.wallClock = wallClock }
+
     @inline(never)
     private mutating func openGap(hasStepped: Bool) {
         var known = MemberSet()

@@ -77,6 +77,7 @@ final class Incarnation {
     /// Takes a reading of another member's clock, as if that had come over the network at its last turn.
     func learnClock(of member: ReplicaID, generation: Generation, now: UInt64, wallClock: UInt64) {
         guard engine.core.now > 0 else { return }
+        engine.core.note(.skippedTime(wallClock: wallClock))
         let reading = ClockReading(
             start: generation, takenAt: now, wallClock: wallClock - (now - engine.core.now) / 1_000)
         withUnsafeTemporaryAllocation(byteCount: Limits.controlBodyBytes, alignment: 16) { memory in
