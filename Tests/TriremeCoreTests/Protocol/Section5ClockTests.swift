@@ -196,6 +196,17 @@ private struct Watch {
         #expect(!errors.isEmpty && errors.allSatisfy { abs($0 - 8 * 3_600 * second) < second })
     }
 
+    @Test func aMemberThatSharesTheJumpAndAnswersFirstDoesNotMoveATimeThatLeads() {
+        var watch = Watch(members: 5)
+        watch.orderTime = UInt64(watch.truth + 8 * 3_600 * second)
+        _ = watch.ask()
+        watch.jump(by: 3_600 * second)
+        watch.pass(milliseconds: 20)
+        watch.hear(1, error: 3_600 * second, takenAt: watch.now + 3_600_000_000_000)
+        let errors = watch.ask()
+        #expect(!errors.isEmpty && errors.allSatisfy { abs($0 - 8 * 3_600 * second) < second })
+    }
+
     @Test func aPauseThatAWrongClocksMemberHasSeenCounts() {
         var watch = Watch(members: 2)
         _ = watch.ask()

@@ -147,9 +147,9 @@ public struct AgreedClock: Sendable {
     /// - Parameter gain: of the own monotonic clock on the member's; `nil` if this start of the member was not heard before the gap.
     private mutating func confirm(_ member: ReplicaID, gain: Int64?) {
         lacking.remove(member)
-        let doubtful = Int64(gap.noteReading(of: member) / 1_000)
-        guard doubtful > 0 else { return }
-        let jump = min(max(0, gain ?? doubtful), doubtful)
+        let nanoseconds: UInt64? = gain.map { min(UInt64(clamping: $0), .max / 1_000) * 1_000 }
+        let jump = Int64(gap.noteReading(of: member, gain: nanoseconds) / 1_000)
+        guard jump > 0 else { return }
         offset? -= jump
         lead?.at += jump
         if gain == nil { hasAgreed = false }

@@ -16,8 +16,10 @@ struct ClockGap {
     private(set) var hasStepped: Bool = false
     /// Pauses since the last reading, which make a gap together.
     private var pausedNanoseconds: UInt64 = 0
-    /// Pauses of the gaps that no reading has followed yet.
+    /// Pauses of the gaps, until the wait has ended and a reading has come.
     private var doubtfulNanoseconds: UInt64 = 0
+    /// How much of those the readings so far show to be a jump; `nil` before the first one.
+    private var jumpNanoseconds: UInt64?
 
     /// Returns whether the pauses have become a gap.
     mutating func notePause(_ nanoseconds: UInt64) -> Bool {
@@ -33,16 +35,26 @@ struct ClockGap {
         doubtfulNanoseconds += paused
     }
 
-    /// A member's reading counts. For the first one after a gap, returns by how much the own monotonic clock may have jumped.
-    mutating func noteReading(of member: ReplicaID) -> UInt64 {
+    /// A member's reading counts. Returns by how much more the own monotonic clock has jumped than earlier readings have shown.
+    ///
+    /// The largest gain counts, since the first member to answer may share the machine, and so the jump.
+    ///
+    /// - Parameter gain: of the own monotonic clock on the member's; `nil` where that is unknown. Without other readings, the whole gap then counts.
+    mutating func noteReading(of member: ReplicaID, gain: UInt64?) -> UInt64 {
         stale.remove(member)
         pausedNanoseconds = 0
-        return exchange(&doubtfulNanoseconds, with: 0)
+        guard doubtfulNanoseconds > 0 else { return 0 }
+        let former: UInt64 = jumpNanoseconds ?? 0
+        let jump: UInt64 = max(former, min(gain ?? jumpNanoseconds ?? .max, doubtfulNanoseconds))
+        jumpNanoseconds = jump
+        if endedAt == nil { (doubtfulNanoseconds, jumpNanoseconds) = (0, nil) }
+        return jump - former
     }
 
     /// Ends the wait. Members that have not been heard stay stale.
     mutating func close() {
         precondition(endedAt != nil, "a gap was closed twice")
         endedAt = nil
+        if jumpNanoseconds.take() != nil { doubtfulNanoseconds = 0 }
     }
 }
