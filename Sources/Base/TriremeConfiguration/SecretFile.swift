@@ -40,6 +40,7 @@ package struct SecretFile: Sendable {
         guard isPublic || status.st_mode & (0o007 | S_IWGRP) == 0 else {
             throw refusal("is open to other users (mode \(String(status.st_mode & 0o777, radix: 8))): chmod 600 it")
         }
+        if !isPublic { CoreDumps.disable() }
         // A pipe with a writer, such as a shell's <(…), is read to its end.
         _ = fcntl(file, F_SETFL, 0)
         var bytes = [UInt8](repeating: 0, count: Self.bytesMaximum + 1)
@@ -58,6 +59,7 @@ package struct SecretFile: Sendable {
 
     /// Makes the file for its owner alone. One that exists stays, and is an error.
     package func create(_ text: String) throws(TriremeError) {
+        CoreDumps.disable()
         try write(text, to: path, like: nil)
         syncDirectory(of: path)
     }

@@ -121,6 +121,7 @@ struct BenchLoadOptions: ParsableArguments {
         (order.access.authority, order.access.certificate, order.access.privateKey) = (
             authority, certificate, privateKey
         )
+        if user != nil { CoreDumps.disable() }
         let secret =
             try secretFile.map {
                 try SecretFile($0, kind: "secret file", remedy: "write the user's secret into it").read()

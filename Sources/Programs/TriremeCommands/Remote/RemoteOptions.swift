@@ -109,6 +109,7 @@ struct RemoteCredentials: ParsableArguments {
 
     private func secret(of user: String) throws -> String {
         if let secretFile { return try Self.secret(in: secretFile) }
+        CoreDumps.disable()
         if let value = getenv(Self.variable), value.pointee != 0 {
             return String(cString: value).filter { !$0.isNewline }
         }
