@@ -1,6 +1,7 @@
 # One member of a cluster, on the node that has its address. Write the addresses and the names of your nodes instead of these, then:
 #   trireme keygen cluster.key && kubectl create secret generic trireme --from-file=cluster.key
 #   for id in 0 1 2; do sed "s/MEMBER/$id/g; s/NODE/node$id/g" Tuning/kubernetes.yaml | kubectl apply -f -; done
+# Without users, a member serves only the clients on its own node. docs/operating/security.md says how to let others in.
 # A member keeps its address and its disk, so it has a Deployment of its own, and uses the node's network.
 apiVersion: v1
 kind: ConfigMap

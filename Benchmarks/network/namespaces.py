@@ -9,7 +9,7 @@ import subprocess
 import time
 from typing import Any
 
-from topology import DelaySwitch, Namespace, hide_names
+from topology import TRUSTED_NETWORK, DelaySwitch, Namespace, hide_names
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 TRIREME = ROOT / ".build/release/trireme"
@@ -45,7 +45,7 @@ class Network:
 
     def write_file(self, settings: dict[str, Any]) -> None:
         common = {"clusterID": secrets.token_hex(16), "interface": "eth0", "log": {"segmentMebibytes": 4, "segments": 12}}
-        (self.folder / "cluster.json").write_text(json.dumps(common | settings))
+        (self.folder / "cluster.json").write_text(json.dumps(common | TRUSTED_NETWORK | settings))
 
     def start(self, host: int, *options: str) -> None:
         with open(self.folder / f"host-{host}.log", "ab") as log:

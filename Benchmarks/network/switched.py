@@ -22,7 +22,7 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any, Literal
 
-from topology import Bridge, Namespace
+from topology import TRUSTED_NETWORK, Bridge, Namespace
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 TRIREME = os.environ.get("TRIREME", str(ROOT / ".build/release/trireme"))
@@ -107,6 +107,9 @@ class Cluster:
         switch.callback(self.end)
         if members == 2:
             settings["quorums"] = [2, 2, 2]
+        # An older release refuses the setting `access`, and needs neither.
+        if program == TRIREME:
+            settings = TRUSTED_NETWORK | settings
         if encrypts:
             subprocess.run([program, "keygen", self.folder / "key"], check=True, capture_output=True)
             settings |= {"encryption": "require", "keyFile": str(self.folder / "key")}
@@ -163,8 +166,9 @@ class Cluster:
     def total(self, counter: str) -> int:
         return sum(self.status(host).get(counter, 0) for host in self.processes)
 
-    def connect(self, host: int) -> socket.socket:
-        connection = self.switch.enter_context(new_socket(self.switch.hosts[host]))
+    def connect(self, host: int, source: int | None = None) -> socket.socket:
+        """By default the client is on the replica's own host."""
+        connection = self.switch.enter_context(new_socket(self.switch.hosts[host if source is None else source]))
         connection.settimeout(60)
         connection.connect((address(host), self.port))
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

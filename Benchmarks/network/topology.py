@@ -21,6 +21,8 @@ from typing import TypeVar
 CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
 Result = TypeVar("Result")
+# The settings for a cluster without a key and users whose members and clients are on different hosts.
+TRUSTED_NETWORK = {"encryption": "off", "access": "open"}
 
 
 def in_thread(work: Callable[[], Result]) -> Result:

@@ -11,7 +11,7 @@ import sys
 
 import demo
 from switched import TRIREME, wait_for
-from topology import Namespace
+from topology import TRUSTED_NETWORK, Namespace
 
 WORK = pathlib.Path(sys.argv[1])
 NAMES = WORK / "hosts"
@@ -61,7 +61,8 @@ class Site(contextlib.ExitStack):
     def configure(self, addresses, each=lambda host: {}, name="cluster.json", **settings):
         members = [{"id": host, "address": address, "respPort": 6379} | each(host) for host, address in enumerate(addresses)]
         common = {"clusterID": secrets.token_hex(16), "log": {"segmentMebibytes": 2, "segments": 8}, "pollMicroseconds": 0, "members": members}
-        (self.folder / name).write_text(json.dumps(common | settings))
+        trust = {"access": "open"} if "keyFile" in settings else TRUSTED_NETWORK
+        (self.folder / name).write_text(json.dumps(common | trust | settings))
 
     def trireme(self, host, words, succeeds=True):
         done = subprocess.run([*self.hosts[host].prefix, TRIREME, *words.split()], cwd=self.folder, capture_output=True, text=True, timeout=120)

@@ -16,14 +16,15 @@ on 3 sh -c 'ip link set eth0 down && ip link set eth0 name enp5s0 up && ip addr 
 on 2 sh -c 'ip link add office up type veth peer name wall && ip addr add 10.79.0.2/24 dev office'
 member() { echo "{\"id\": $(($1 - 1)), \"address\": \"10.77.0.$1\", \"respPort\": 6379, \"clientPort\": 7000, \"clientAddresses\": [\"10.78.0.$1\", \"fd00::$1\"]}"; }
 cat >cluster.json <<END
-{"clusterID": "$ID", "members": [$(member 1), $(member 2), $(member 3)], "log": {"segmentMebibytes": 4, "segments": 8},
+{"clusterID": "$ID", "members": [$(member 1), $(member 2), $(member 3)], "log": {"segmentMebibytes": 4, "segments": 8}, $TRUSTED_NETWORK,
  "shards": [{"id": 0, "members": [0, 1], "quorums": [2, 2, 2], "ranges": [0, 8191]}, {"id": 1, "members": [1, 2], "quorums": [2, 2, 2], "ranges": [8192, 16383]}]}
 END
 
 # exit_code HOST OPTION…: of member 0, as its unit would see it.
 exit_code() { TRIREME_FINAL_EXIT_CODE=78 on "$1" "$TRIREME" serve --config cluster.json --replica 0 "${@:2}" >refused.log 2>&1 || echo $?; }
 [ "$(exit_code 1 --data unformatted)" = 78 ] || die "an empty directory would be tried for ever"
-[ "$(exit_code 1 --data unformatted --key-file late.key)" = 1 ] || die "a key that comes late would not be tried again"
+sed 's/"encryption": "off"/"keyFile": "late.key"/' cluster.json >late.json
+[ "$(exit_code 1 --data unformatted --config late.json)" = 1 ] || die "a key that comes late would not be tried again"
 [ "$(exit_code 4 --data elsewhere --format)" = 1 ] || die "an address that comes late would not be tried again"
 
 for host in 1 2 3; do serve $host $((host - 1)) cluster.json --format --placement throughput; done

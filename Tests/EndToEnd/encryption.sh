@@ -8,8 +8,8 @@ hosts 4
 INTRUDER=$(cd "$(dirname "$0")" && pwd)/intruder.py
 MARK=a-value-that-nobody-may-read
 
-# settings FILE JSON: the plain cluster file with more settings.
-settings() { sed "s|\"log\":|$2, &|" "$WORK/plain.json" >"$WORK/$1"; }
+# settings FILE JSON: the plain cluster file with other settings for encryption.
+settings() { sed "s|\"encryption\": \"off\"|$2|" "$WORK/plain.json" >"$WORK/$1"; }
 shows() { grep -qF "$2" <("$TRIREME" status "$WORK/$1" 2>/dev/null); }
 expect() { eventually 15 shows "$1" "$2" || die "encryption: the status of host $1 does not say: $2"; }
 is_ready() { "$TRIREME" status --ready "$WORK/$1" >/dev/null 2>&1; }
@@ -35,7 +35,6 @@ settings accept.json '"keyFile": "cluster.key", "encryption": "accept"'
 settings require.json '"keyFile": "cluster.key"'
 for host in 1 2 3; do serve $host $((host - 1)) plain.json --format; done
 serving 1 2 3
-[ "$(grep -c 'neither encrypted nor authenticated' "$WORK/host-1.log")" = 1 ] || die "encryption: no key must give one warning"
 coproc WRITES { exec ip netns exec "${PREFIX}n4" "$CLIENT" --rate 1500 10.77.0.{1,2,3}:6379 2>"$WORK/client.log"; }
 CLIENT_PID=$WRITES_PID
 CHILDREN+=("$CLIENT_PID")

@@ -3,6 +3,8 @@
 has_namespaces || skip_all "root, iproute2 and network namespaces"
 PREFIX=trs$$
 SUBNET=10.77.0
+# The settings for a cluster without a key and users whose members and clients are on different hosts.
+TRUSTED_NETWORK='"encryption": "off", "access": "open"'
 
 # hosts COUNT [MTU]: host N is the namespace ${PREFIX}nN, with SUBNET.N on eth0. That is at the port pN of the bridge br0 in ${PREFIX}s.
 hosts() {
@@ -25,7 +27,7 @@ config() {
         id=$((id + 1))
     done
     cat >"$WORK/$file" <<JSON
-{"clusterID": "5f0d7c3e9a1b4d2f8c6e0a9b7d5f3e11", "interface": "eth0", "members": [$list],
+{"clusterID": "5f0d7c3e9a1b4d2f8c6e0a9b7d5f3e11", "interface": "eth0", "members": [$list], $TRUSTED_NETWORK,
  "log": {"segmentMebibytes": 4, "segments": 8}}
 JSON
 }

@@ -197,7 +197,7 @@ switched_off() {
         hosts 4
         for id in 0 1 2; do ON[id]="ip netns exec ${PREFIX}n$((id + 1))"; done
         ON_CLIENT=(ip netns exec "${PREFIX}n4")
-        cluster switched-off eth0 "" 10.77.0.1 10.77.0.2 10.77.0.3
+        cluster switched-off eth0 ", $TRUSTED_NETWORK" 10.77.0.1 10.77.0.2 10.77.0.3
     else
         skip "an unplugged host (a frozen one stands in)" "root and network namespaces"
         cluster switched-off lo "" 127.0.0.1 127.0.0.1 127.0.0.1

@@ -1,10 +1,12 @@
 """What the transport does on a lossy switch, judged by counters and log lines. Benchmarks/network/conditions.py has the rates."""
 
+import json
 import signal
 import sys
 
 from conditions import Conditions
 from switched import Cluster, Load, Switch, address, multicast_match, wait_for
+from topology import TRUSTED_NETWORK
 
 
 def await_writes(load: Load, megabytes: int) -> None:
@@ -56,12 +58,15 @@ def an_upgrade_works_under_loss() -> None:
         cluster = Cluster(switch, 3, program=sys.argv[1], durability="disk")
         switch.lose(1)
         cluster.fill(0, 20)
+        file = cluster.folder / "cluster.json"
         for host in cluster.members:
             load = Load(cluster, [(host + 1) % 3], depth=2)
             await_writes(load, 1)
             assert cluster.total("droppedKind") == 0
             assert cluster.status(host)["level"] >= 16 or cluster.total("receiptsSent") == 0
             cluster.stop(host, signal.SIGTERM)
+            # The step of docs/operating/upgrade.md for a cluster without a key and users. The older replicas have read their file already.
+            file.write_text(json.dumps(json.loads(file.read_text()) | TRUSTED_NETWORK))
             cluster.start(host)
             await_writes(load, 1)
             cluster.await_ready()
@@ -69,7 +74,7 @@ def an_upgrade_works_under_loss() -> None:
             load.stop()
         wait_for("equal states", lambda: len({cluster.status(host)["stateHash"] for host in cluster.members}) == 1)
         assert cluster.total("packetsRepeated") > 0
-        connection = cluster.connect(2)
+        connection = cluster.connect(2, source=0)
         connection.sendall(b"DBSIZE\r\n")
         assert connection.recv(100) == b":21\r\n"
 

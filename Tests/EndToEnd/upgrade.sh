@@ -12,6 +12,9 @@ DIR=$WORK/cluster
 mkdir -p "$DIR"
 LOG=', "log": {"segmentMebibytes": 16, "segments": 16}'
 file cluster "$LOG"
+# A replica without a key and users gets these settings together with today's program, and loses them when it goes back.
+STEP=', "encryption": "off", "access": "open"'
+file upgraded "$LOG$STEP"
 
 # The first release does not tell whether it is ready: it answers a write.
 ready() { takes_writes "$1"; }
@@ -63,7 +66,7 @@ BASE=$(level)
 BASE=${BASE:-1}
 # An operator installs the new command first, and makes a backup before the upgrade.
 (cd "$WORK" && says 'has the state at slot' "$TRIREME" backup older.backup --data "$DIR/0")
-file held "$LOG, \"level\": $BASE"
+file held "$LOG$STEP, \"level\": $BASE"
 coproc WRITES { "$CLIENT" --rate "$RATE" "$BASE_PORT" $((BASE_PORT + 1)) $((BASE_PORT + 2)); }
 sleep 6
 ask mark
@@ -71,21 +74,21 @@ MARK=$EPOCHREALTIME
 EVENTS=""
 elapsed() { awk -v a="$MARK" -v b="$EPOCHREALTIME" 'BEGIN { printf "%.1f", b - a }'; }
 
-replace 0 "$TRIREME" cluster
+replace 0 "$TRIREME" upgraded
 # The highest level that anybody offers.
 NEWEST=$("$TRIREME" status --json "$DIR/0" | grep -o '"level": [0-9]*' | tr -dc '0-9\n' | sort -n | tail -n 1)
 keeps_to_older_version 0
 replace 0 "$OLDER" cluster
 say "replica 0 runs today's program, then the older one again"
-replace 0 "$TRIREME" cluster
-replace 1 "$TRIREME" cluster 4
+replace 0 "$TRIREME" upgraded
+replace 1 "$TRIREME" upgraded 4
 keeps_to_older_version 0 1
 replace 2 "$TRIREME" held
 keeps_to_older_version 0 1 2
 "$TRIREME" status --ready "$DIR/0"
 replace 2 "$OLDER" cluster
 say "replica 2 holds the level back, and goes back to the older program"
-replace 2 "$TRIREME" cluster
+replace 2 "$TRIREME" upgraded
 eventually 10 has_risen || die "the level has not risen: $("$TRIREME" status --ready "$DIR/0")"
 "$TRIREME" status --ready "$DIR/0"
 
@@ -115,7 +118,7 @@ cd "$WORK"
 refuses 'start the newer' timeout 20 "$OLDER" serve --config "$DIR/cluster.json" --replica 1 --data "$DIR/1"
 [ "$(content)" = "$before" ] || die "the older program has changed the data that it refused"
 say "the older program refuses: $(grep -v '^ *$' said.log | tail -n 1)"
-start 1 cluster
+start 1 upgraded
 eventually 60 ready 1 || die "replica 1 does not start again"
 expect "number 0 of the session after a restart" 1 "$(cli 1 session.run "$SESSION" 0 0 incr once)"
 expect "STRLEN of the large value after a restart" 2000002 "$(cli 1 strlen large)"

@@ -80,7 +80,7 @@ def five_members_with_a_key() -> None:
     run("ip link add br0 type bridge mcast_snooping 0", "ip addr add 10.0.0.100/24 dev br0", "ip link set br0 up")
     subprocess.run([*NOBODY, "keygen", DATA / "key"], check=True)
     file = DATA / "five.json"
-    file.write_text(json.dumps(CLUSTER | {"keyFile": "key", "members": [{"id": i, "address": f"10.0.0.{i + 1}", "respPort": 6379} for i in range(5)]}))
+    file.write_text(json.dumps(CLUSTER | {"keyFile": "key", "access": "open", "members": [{"id": i, "address": f"10.0.0.{i + 1}", "respPort": 6379} for i in range(5)]}))
     processes = []
     for i in range(5):
         run(f"ip netns add n{i}", f"ip link add p{i} mtu 1450 type veth peer name eth0 mtu 1450 netns n{i}", f"ip link set p{i} master br0 up",

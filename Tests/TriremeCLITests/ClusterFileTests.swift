@@ -129,6 +129,32 @@ import TriremeTerminal
         #expect(try parse(ClusterFileText.json(configuration).text) == configuration)
     }
 
+    @Test func theSettingsOfAccessAreReadBackAndChecked() throws {
+        let configuration = try parse(Self.file(#""access": "plaintext""#, #""controlGroup": "ops""#))
+        #expect(configuration.access == .plaintext && configuration.controlGroup == "ops")
+        #expect(try parse(ClusterFileText.json(configuration).text) == configuration)
+        // Earlier releases refuse a file with either setting.
+        #expect(!ClusterFileText.json(try parse(Self.file())).text.contains("access"))
+        #expect(refusal(Self.file(#""access": "all""#)).hasSuffix(#""protected", "plaintext" or "open""#))
+        #expect(refusal(Self.file(#""controlGroup": """#)).hasSuffix("the name or number of a group is needed"))
+    }
+
+    @Test func otherHostsAreServedOnlyWithCredentialsOrConsent() throws {
+        func restriction(_ settings: String...) throws -> HostRestriction? {
+            try parse(Self.file(settings.joined(separator: ", "))).hostRestriction
+        }
+        let (users, plaintext) = (#""usersFile": "users""#, #""access": "plaintext""#)
+        let tls = #""tls": {"certificate": "c", "privateKey": "k"}"#
+        #expect(try parse(Self.file()).hostRestriction == .noUsers)
+        #expect(try restriction(tls) == .noUsers)
+        #expect(try restriction(plaintext) == .noUsers)
+        #expect(try restriction(users) == .noTLS)
+        #expect(try restriction(users, tls) == nil)
+        #expect(try restriction(users, plaintext) == nil)
+        #expect(try restriction(tls.replacing("}", with: #", "clientAuthority": "a"}"#)) == nil)
+        #expect(try restriction(#""access": "open""#) == nil)
+    }
+
     @Test func aMembersOwnSettingsStayInTheOperatorsFileAndAreNotSent() throws {
         let own = try parse(
             Self.file(

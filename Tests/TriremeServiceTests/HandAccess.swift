@@ -1,5 +1,6 @@
 // Users without a file, whose slow checks end when a test says so.
 import NIOSSL
+import Trireme
 import TriremeAccess
 import TriremeRESP
 
@@ -7,6 +8,7 @@ import TriremeRESP
 final class HandAccess: RespAccess, @unchecked Sendable {
     let needsUsers: Bool = true
     var serverTLS: NIOSSLContext?
+    var hostRestriction: HostRestriction?
     var isSlow: Bool = false
     var isBusy: Bool = false
     private var users: [User] = ["read", "write", "administer", "default"].map {

@@ -23,6 +23,18 @@ struct RespAccessTests {
         }
     }
 
+    /// The harness's connections have no address, so none is from this host.
+    @Test func anotherHostGetsOneSentenceAndRunsNothing() throws {
+        access.hostRestriction = .noTLS
+        let harness = access.harness()
+        let (eager, silent) = (try harness.connect(), try harness.connect(id: 8))
+        let reply = try eager.ask("AUTH write secret\r\nSET a 1\r\n")
+        #expect(reply.hasPrefix("-DENIED this replica serves only its own host") && reply.count { $0 == "\r\n" } == 1)
+        #expect(eager.isClosed && !silent.isClosed)
+        harness.eventLoop.advanceTime(by: .seconds(2))
+        #expect(try silent.received() == reply && silent.isClosed)
+    }
+
     @Test func everyCommandNeedsItsPermission() throws {
         let harness = access.harness()
         let all = try commands(refusedWith: "\r\n", after: "")

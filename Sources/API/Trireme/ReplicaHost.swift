@@ -95,10 +95,11 @@ package final class ReplicaHost: Sendable {
         var chosen = try ReactorOptions(
             configuration, replica: replica, dataDirectory: dataDirectory, countersPath: countersPath,
             newestVersion: machine.newestVersion, placement: placement, replicasHere: replicasHere, logger: logger)
+        try configuration.refusePlaintext(at: chosen.network.localAddress)
         let log = try ReplicaLog(logger, wording: wording, threadPrefix: chosen.threadPrefix)
         // What the start has to say comes before its result.
         defer { log.flush() }
-        let keys = try ReplicaKeys(configuration, logger: log.relayed)
+        let keys = try ReplicaKeys(configuration)
         chosen.network.keys = keys?.ring
         try checkFileSystem(
             configuration, dataDirectory: dataDirectory, logDevice: chosen.logDevice, logger: log.relayed)

@@ -293,12 +293,16 @@ public struct Configuration: Sendable, Equatable {
     public var feeds = Feeds()
     /// The file from `trireme keygen` with which members encrypt their datagrams. It needs the package's trait `Encryption`.
     public var keyFile: String?
-    /// `nil`: `require` with a ``keyFile``; without one, `off` and a warning at the start.
+    /// `nil`: `require` with a ``keyFile``. Without one, a replica starts only at a loopback address, unless this is `off`.
     public var encryption: Encryption?
     /// The file from `trireme user add`. With it, clients and operators have to authenticate. It needs the package's trait `Encryption`.
     public var usersFile: String?
     /// `nil`: clients and operators connect in plaintext.
     public var tls: TLS?
+    /// What clients and operators on other hosts need. By default that is ``tls``, and a user or a client certificate.
+    public var access: ClientAccess = .protected
+    /// The name or number of a group whose users may operate this replica through its data directory. `nil`: only its own user and root may.
+    public var controlGroup: String?
     /// How many members a sequencer names, in its round and durably, that alone decide in it; 0: nobody is named, any `Q2` decides
     /// (PROTOCOL §14; Flexible Paxos, section 7). A later sequencer then needs no `Q1`, but a majority with a member of every `Q2` among those. Needs
     /// `Q1` of more than half the members, and classic rounds; a fast round names nobody.

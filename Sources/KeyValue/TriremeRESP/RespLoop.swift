@@ -107,12 +107,15 @@ package final class RespLoop: @unchecked Sendable {
     package func accept(_ channel: any Channel, id: UInt64) throws {
         let pipeline = channel.pipeline.syncOperations
         if let node = configuration.node { try pipeline.addHandler(RespProbe.Answerer(node)) }
+        let denial = RespDenial(of: channel.remoteAddress, configuration, refusals)
         guard let admission else {
+            if let denial { return try pipeline.addHandler(denial) }
             return try pipeline.addHandler(takePlace() ? makeConnection(id: id) : RespRefusal())
         }
         let limiter = RespGuard(admission)
         try pipeline.addHandler(limiter)
         if let context = admission.access.serverTLS { try pipeline.addHandler(NIOSSLServerHandler(context: context)) }
+        if let denial { return try pipeline.addHandler(denial) }
         let connection = makeConnection(id: id)
         connection.awaitAdmission(limiter, peer: channel.remoteAddress)
         try pipeline.addHandler(connection)

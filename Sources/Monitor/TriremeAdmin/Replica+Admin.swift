@@ -11,8 +11,8 @@ extension Replica {
     /// await admin.stop()
     /// ```
     ///
-    /// Keep the result: the server ends when nobody refers to it. Only ``Configuration/isOperable`` lets administrators send commands through it. Anybody who reaches the address can
-    /// read the pages, unless the configuration has a `usersFile` or a `tls.clientAuthority`. Those and `tls` need the trait `Encryption`.
+    /// Keep the result: the server ends when nobody refers to it. Only ``Configuration/isOperable`` lets administrators send commands through it. Without a `usersFile` or a
+    /// `tls.clientAuthority`, other hosts get only the health checks and the metrics, unless `access` is `open`. Those two and `tls` need the trait `Encryption`.
     /// The replica tells the other members the address, so that their live pages show it too. It keeps a loopback address to
     /// itself, unless it is a member at a loopback address.
     ///

@@ -95,6 +95,7 @@ struct Serve: ParsableCommand {
                 _ = try HostName.onlyAddress(
                     member.entry.address, "members: member \(member.id) has address \"\(member.entry.address)\"")
             }
+            try member.checkExposure()
             if hasShards { try serveShards(member, signals) } else { try serve(member, joins: joins, signals) }
             ServeOutput.flush(orExitWith: 0)
         } catch {

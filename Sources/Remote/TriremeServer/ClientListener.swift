@@ -83,8 +83,8 @@ public final class ClientListener: Sendable {
 }
 
 extension Replica {
-    /// Lets clients on other hosts send commands, reads and subscriptions. `tls` and `usersFile` of the configuration decide who gets in;
-    /// without them everybody does. Those two need the trait `Encryption`.
+    /// Lets clients on other hosts send commands, reads and subscriptions. `tls` and `usersFile` of the configuration decide who gets in,
+    /// and need the trait `Encryption`. Without them only this host's clients do, unless the configuration's `access` is `open`.
     ///
     /// It takes four of the replica's 64 clients.
     ///

@@ -1,4 +1,4 @@
-// Who gets in: TLS and users. Without the trait Encryption everybody does.
+// Who gets in: TLS and users. Without the trait Encryption there are neither.
 import Synchronization
 import Trireme
 import TriremeClientProtocol
@@ -21,11 +21,13 @@ enum Admission: Sendable {
     /// The secret was not checked.
     case busy
     case onlyHosts
+    case otherHost(HostRestriction)
 }
 
 #if Encryption
     final class Gate: Sendable {
         let hosts: HostAdmission?
+        let restriction: HostRestriction?
         private let access: Access
         private let least: Permission
         private let tls: Mutex<TLSContext?> = Mutex(nil)
@@ -33,7 +35,7 @@ enum Admission: Sendable {
         init(_ configuration: Configuration, onlyAdministrators: Bool = false, hosts: HostAdmission? = nil)
             throws(TriremeError)
         {
-            self.hosts = hosts
+            (self.hosts, restriction) = (hosts, configuration.hostRestriction)
             (access, least) = (try Access(configuration), onlyAdministrators ? .administer : .read)
             try adoptCertificates()
         }
@@ -80,11 +82,12 @@ enum Admission: Sendable {
 #else
     final class Gate: Sendable {
         let hosts: HostAdmission?
+        let restriction: HostRestriction?
 
         init(_ configuration: Configuration, onlyAdministrators: Bool = false, hosts: HostAdmission? = nil)
             throws(TriremeError)
         {
-            self.hosts = hosts
+            (self.hosts, restriction) = (hosts, configuration.hostRestriction)
             guard configuration.tls == nil, configuration.usersFile == nil else {
                 throw TriremeError(
                     .invalidConfiguration,

@@ -68,6 +68,11 @@ struct Reception {
         (connection.purpose, connection.wantsSchema, connection.claimsRanges) = (purpose, wantsSchema, claimsRanges)
         connection.enter(.checking)
         if let verdict = gate.hosts?.verdict(on: connection) { return verdict }
+        if let restriction = gate.restriction, gate.hosts?.admitsUnkeyed(connection.peer.address) != true,
+            restriction.refuses(connection.peer.address)
+        {
+            return .otherHost(restriction)
+        }
         return gate.check(user: user, secret: secret) { [mailbox, id = connection.id] verdict in
             mailbox.post { $0.settle(id: id, verdict) }
         }
@@ -103,6 +108,9 @@ struct Reception {
                     .unauthenticated,
                     "this port admits only the cluster's hosts, by their key or else by their address: give all hosts the same keyFile, and clients a clientPort"
                 ))
+        case .otherHost(let restriction):
+            note(.otherHost, of: connection, detail: restriction.sentence)
+            connection.dismiss(TriremeError(.unauthenticated, restriction.sentence))
         case .busy:
             note(.busy, of: connection)
             connection.dismiss(TriremeError(.unavailable, "it is checking too many secrets"))

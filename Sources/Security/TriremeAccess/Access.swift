@@ -26,6 +26,8 @@ package final class Access: Sendable {
 
     private let usersFile: String?
     package let tls: Configuration.TLS?
+    /// `nil` where clients on other hosts are served.
+    package let hostRestriction: HostRestriction?
     private let address: String?
     private let loaded: Mutex<Loaded>
     private let observers: Mutex<[@Sendable () -> Void]> = Mutex([])
@@ -35,11 +37,15 @@ package final class Access: Sendable {
     ///
     /// - Parameter address: this member's, which its certificate should list.
     package convenience init(_ configuration: Configuration, address: String? = nil) throws(TriremeError) {
-        try self.init(usersFile: configuration.usersFile, tls: configuration.tls, address: address)
+        try self.init(
+            usersFile: configuration.usersFile, tls: configuration.tls, address: address,
+            hostRestriction: configuration.hostRestriction)
     }
 
-    package init(usersFile: String?, tls: Configuration.TLS?, address: String? = nil) throws(TriremeError) {
-        self.address = address
+    package init(
+        usersFile: String?, tls: Configuration.TLS?, address: String? = nil, hostRestriction: HostRestriction? = nil
+    ) throws(TriremeError) {
+        (self.address, self.hostRestriction) = (address, hostRestriction)
         self.usersFile = usersFile.map(absolute)
         self.tls = tls.map {
             Configuration.TLS(

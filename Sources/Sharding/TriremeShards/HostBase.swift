@@ -40,6 +40,10 @@ package final class HostBase: Sendable {
     ) throws(TriremeError) {
         let host = plan.host
         configuration.awaitOwnName(of: host, tell: warn)
+        // The gossip begins before the first replica, and a host may have none.
+        if let own = configuration.member(host).flatMap({ configuration.address(of: $0.localAddress) }) {
+            try configuration.refusePlaintext(at: own)
+        }
         let directory = try HostDirectory(
             at: dataDirectory, configuration, plan: plan, format: format, joins: joins, warn: warn)
         let registerFile = RegisterFile(in: dataDirectory, of: file.clusterID)

@@ -25,6 +25,12 @@ struct OtherHosts: Sendable {
 
     var admitThisHost: Bool { !HostLinks.isLockedOut(present(), hasUser: settings.user != nil) }
 
+    private var isAdmittedAsClient: Bool {
+        let file = present()
+        return (file.usersFile == nil || settings.user != nil)
+            && (file.hostRestriction == nil || file.members.allSatisfy { IPAddress.isLoopback($0.address) })
+    }
+
     /// The same for links whose session ends for good when it expires.
     func forSession(idle: Duration, continuing session: Session? = nil) -> OtherHosts {
         var hosts = self
@@ -48,7 +54,7 @@ struct OtherHosts: Sendable {
                 ? .failure(.removed(shard: shard.id)) : .success(file.linkAddresses(ofShard: shard.id))
         }
         // Until there is a directory, other hosts may run a release that lets them in only as clients.
-        let isClient = !shard.addresses.isEmpty && (present().usersFile == nil || self.settings.user != nil)
+        let isClient = !shard.addresses.isEmpty && isAdmittedAsClient
         var (settings, entry) = (base ?? settings, shard)
         settings.keyedTLS = { [network] in
             guard network.version > 0 || !isClient, !network.hearsKeyless else { return nil }

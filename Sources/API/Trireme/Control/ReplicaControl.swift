@@ -33,7 +33,7 @@ package final class ReplicaControl: @unchecked Sendable {
         (replica, configuration, self.directory, self.logger, self.lead) = (
             host, host.configuration, directory, logger, lead
         )
-        socket = ControlSocket.forServing(in: directory, warn: host.warn)
+        socket = ControlSocket.forServing(in: directory, group: host.configuration.controlGroup, warn: host.warn)
     }
 
     /// Answers a request that comes within so long.

@@ -1,5 +1,4 @@
 // A replica's key file: read at the start, and again on request.
-import Logging
 import TriremeTransport
 
 #if Encryption
@@ -11,15 +10,8 @@ struct ReplicaKeys: Sendable {
     private let path: String
 
     /// Nil where encryption is off.
-    init?(_ configuration: Configuration, logger: Logger) throws(TriremeError) {
-        guard configuration.encryptionInUse != .off, let path = configuration.keyFile else {
-            if configuration.encryption == nil, configuration.members.count > 1 {
-                logger.warning(
-                    "encryption: datagrams are neither encrypted nor authenticated, so whoever reaches \(configuration.interface.isEmpty ? "the members' network" : configuration.interface) can read and forge commands. Name a key file from trireme keygen in keyFile, or set encryption to \"off\""
-                )
-            }
-            return nil
-        }
+    init?(_ configuration: Configuration) throws(TriremeError) {
+        guard configuration.encryptionInUse != .off, let path = configuration.keyFile else { return nil }
         #if Encryption
             ring = try KeyFile(path: path).ring(isRequired: configuration.encryptionInUse == .require)
             self.path = absolute(path)

@@ -11,6 +11,7 @@ package final class RefusalLog: Sendable {
         case handshake =
             "a TLS handshake failed: the client needs TLS 1.3, must trust the certificate, and needs one of its own if tls.clientAuthority is set"
         case noCertificate = "a client showed no certificate, and tls.clientAuthority is set"
+        case otherHost = "a client on another host was refused"
         case wrongSecret = "a client gave a wrong name or secret"
         case busy = "a secret was not checked, since too many wait for a slow hash; generated secrets never wait"
         case notPermitted = "a user without the permission administer sent a command that needs it"

@@ -36,7 +36,10 @@ package final class ControlSocket: @unchecked Sendable {
         let descriptor = socket(
             AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue), 0)
         do {
-            guard try Self.withAddress(path, { bind(descriptor, $0, $1) }) == 0, listen(descriptor, 8) == 0 else {
+            // The mode of a new socket follows the umask, and nobody can connect before `listen`.
+            guard try Self.withAddress(path, { bind(descriptor, $0, $1) }) == 0, chmod(path, 0o600) == 0,
+                listen(descriptor, 8) == 0
+            else {
                 throw ControlError("the control socket \(path) cannot be made (\(String(cString: strerror(errno))))")
             }
         } catch {
@@ -53,11 +56,41 @@ package final class ControlSocket: @unchecked Sendable {
     func removeFile() { if Self.inode(at: path) == inode { unlink(path) } }
 
     /// For a replica or a host, which runs without it where there can be none.
-    package static func forServing(in directory: String, warn: (String) -> Void) -> ControlSocket? {
-        do { return try ControlSocket(in: directory, holdsLock: true) } catch {
+    ///
+    /// - Parameter group: the setting `controlGroup`.
+    package static func forServing(in directory: String, group: String?, warn: (String) -> Void) -> ControlSocket? {
+        do {
+            let socket = try ControlSocket(in: directory, holdsLock: true)
+            if let group, let obstacle = socket.share(with: group) {
+                warn(
+                    "controlGroup is \(group.debugDescription), and only this user can operate the replica, since \(obstacle)"
+                )
+            }
+            return socket
+        } catch {
             warn("the operator's commands cannot reach this replica through its directory: \(error)")
             return nil
         }
+    }
+
+    /// Lets the users of a group connect. Returns why they cannot, and what to do.
+    private func share(with group: String) -> String? {
+        guard let id = gid_t(group) ?? Self.id(ofGroup: group), id != .max else {
+            return "this host has no such group: correct the name, and restart"
+        }
+        guard chown(path, .max, id) == 0, chmod(path, 0o660) == 0 else {
+            return
+                "\(path) cannot be given to that group (\(String(cString: strerror(errno)))): add this user to the group, and restart"
+        }
+        return nil
+    }
+
+    private static func id(ofGroup name: String) -> gid_t? {
+        var (entry, found): (group, UnsafeMutablePointer<group>?) = (group(), nil)
+        // The entry lists all users of the group.
+        var buffer = [CChar](repeating: 0, count: 1 << 20)
+        getgrnam_r(name, &entry, &buffer, buffer.count, &found)
+        return found == nil ? nil : entry.gr_gid
     }
 
     private static func inode(at path: String) -> ino_t? {
@@ -111,7 +144,8 @@ package final class ControlSocket: @unchecked Sendable {
         guard let connection = try? connected(directory + "/control") else {
             guard errno != EACCES else {
                 throw ControlError(
-                    "\(directory)/control belongs to another user: run this as the user who runs the replica")
+                    "\(directory)/control belongs to another user: run this as the user who runs the replica, or name your group in its controlGroup"
+                )
             }
             throw ControlError(
                 absent ?? "no cluster runs in \(directory): start one with trireme cluster --data \(directory)")

@@ -207,6 +207,8 @@ package enum ClusterFile {
         }
         read.usersFile = file.path("usersFile", in: folder)
         read.tls = tls(file.scoped(to: "tls"), folder: folder)
+        read.access = try file.choice("access", default: read.access)
+        read.controlGroup = file.string("controlGroup")
         return read
     }
 

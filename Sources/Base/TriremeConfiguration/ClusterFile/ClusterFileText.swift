@@ -138,6 +138,10 @@ package enum ClusterFileText {
         if let paths = configuration.tls?.paths {
             all.append(.init(name: "tls", value: .object(paths.map { .init(name: $0.name, value: .string($0.path)) })))
         }
+        if configuration.access != .protected {
+            all.append(.init(name: "access", value: .string(configuration.access.rawValue)))
+        }
+        if let group = configuration.controlGroup { all.append(.init(name: "controlGroup", value: .string(group))) }
         all += json(configuration.quorums, configuration.founded, epoch: configuration.epoch)
         if !configuration.shards.isEmpty {
             all.append(.init(name: "shards", value: .array(configuration.shards.map(json))))

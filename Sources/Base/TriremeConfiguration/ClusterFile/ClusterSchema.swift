@@ -111,6 +111,8 @@ enum ClusterSchema {
         ("tls.privateKey", .string, false),
         ("tls.authority", .string, false),
         ("tls.clientAuthority", .string, false),
+        ("access", .string, false),
+        ("controlGroup", .string, false),
     ]
 
     /// What is wrong with a file's settings, or `nil`.

@@ -93,7 +93,7 @@ public struct UDPNetworkOptions: Sendable {
     var isV6: Bool { multicastAddress.isV6 }
     /// What IP and UDP put before a datagram.
     var ipBytes: Int { WireFormat.ipBytes + (isV6 ? 20 : 0) }
-    var localAddress: IPAddress { bindAddress ?? addresses[origin.me] }
+    package var localAddress: IPAddress { bindAddress ?? addresses[origin.me] }
     /// Behind NAT, multicast would leave with an address that nobody knows. Linux's loopback carries none of IPv6.
     public var hasMulticast: Bool { bindAddress == nil && !isOnV6Loopback }
     private var isOnV6Loopback: Bool { isV6 && localAddress.isLoopback }

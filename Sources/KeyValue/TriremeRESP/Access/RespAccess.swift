@@ -1,11 +1,13 @@
 // What the RESP front end needs to know about users and TLS.
 import NIOSSL
+import Trireme
 import TriremeAccess
 
 /// `Access` describes the members. Tests put a slow check of their own in its place.
 package protocol RespAccess: Sendable {
     var needsUsers: Bool { get }
     var serverTLS: NIOSSLContext? { get }
+    var hostRestriction: HostRestriction? { get }
     func check(name: [UInt8], secret: [UInt8], later: @escaping @Sendable (Access.Verdict) -> Void) -> Access.Verdict?
     func isCurrent(_ user: User) -> Bool
     func onReload(_ observer: @escaping @Sendable () -> Void)

@@ -1,4 +1,4 @@
-// Who gets in at an admin address: TLS, client certificates and users. Without the trait Encryption everybody does.
+// Who gets in at an admin address: TLS, client certificates and users. Without the trait Encryption there are none of these.
 import NIOCore
 import Trireme
 import TriremeCore
@@ -28,6 +28,7 @@ package struct AdminGate: Sendable {
 
     private(set) var usesTLS: Bool = false
     private(set) var needsUsers: Bool = false
+    private var restriction: HostRestriction?
     private(set) var refusals: RefusalLog = RefusalLog("admin") { _ in }
     #if Encryption
         private var access: Access?
@@ -38,6 +39,13 @@ package struct AdminGate: Sendable {
 
     var isOpen: Bool { !usesTLS && !needsUsers }
     package var scheme: String { usesTLS ? "https" : "http" }
+
+    /// Refuses a request from another host, where the replica serves only its own. Metrics stay open unless they need a user.
+    func refusal(of peer: String?, at path: String) -> Verdict? {
+        guard let restriction, path != "/metrics" || needsUsers, restriction.refuses(peer.flatMap { IPAddress($0) })
+        else { return nil }
+        return .refused(.text(restriction.sentence + "\n", status: 403), .otherHost)
+    }
 }
 
 #if Encryption
@@ -48,6 +56,7 @@ package struct AdminGate: Sendable {
             refusals = RefusalLog("admin", warn: warn)
             usesTLS = access.adminTLS != nil
             needsUsers = access.needsUsers
+            restriction = access.hostRestriction
         }
         /// For an embedded replica. It logs what works badly with the files, now and after each reload.
         init(_ configuration: Configuration, warn: @escaping @Sendable (String) -> Void) throws(TriremeError) {
@@ -132,6 +141,7 @@ package struct AdminGate: Sendable {
                     "\(.notForC("serveAdmin: "))the configuration sets \(configuration.tls == nil ? "usersFile" : "tls"), which needs the trait Encryption: ask for traits: [\"Admin\", \"Encryption\"] in Package.swift"
                 )
             }
+            (restriction, refusals) = (configuration.hostRestriction, RefusalLog("admin", warn: warn))
         }
 
         func reload() -> [TriremeError] { [] }

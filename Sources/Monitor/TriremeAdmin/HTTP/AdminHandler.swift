@@ -42,6 +42,10 @@ final class AdminHandler: ChannelInboundHandler {
         case .body(let part): body += part.readableBytesView.prefix(AdminRequest.bodyBytesMaximum + 1 - body.count)
         case .end:
             guard let head else { return }
+            let path = AdminProtocol.split(Self.wholePath(of: head)).path
+            if let refusal = gate.refusal(of: context.remoteAddress?.ipAddress, at: path) {
+                return answer(after: refusal)
+            }
             // A check may wait for a slow hash long after the connection has ended, so it holds nothing but the credentials.
             let verdict = context.eventLoop.makePromise(of: AdminGate.Verdict.self)
             verdict.futureResult.assumeIsolated().whenSuccess { [weak self] in self?.answer(after: $0) }
@@ -54,7 +58,7 @@ final class AdminHandler: ChannelInboundHandler {
     private func answer(after verdict: AdminGate.Verdict) {
         guard let channel, channel.isActive, let head = head.take() else { return }
         let peer = channel.remoteAddress?.ipAddress
-        let wholePath = String(head.uri.prefix { $0 != "?" })
+        let wholePath = Self.wholePath(of: head)
         let (shard, path) = AdminProtocol.split(wholePath)
         var caller: AdminCaller?
         var refusal: AdminAnswer?
@@ -84,6 +88,8 @@ final class AdminHandler: ChannelInboundHandler {
             await writer.write(answer) { request.caller.map(gate.isCurrent) ?? false }
         }
     }
+
+    private static func wholePath(of head: HTTPRequestHead) -> String { String(head.uri.prefix { $0 != "?" }) }
 
     private static func refusal(of method: HTTPMethod, at path: String) -> AdminAnswer? {
         let allowed: [HTTPMethod] = path == AdminProtocol.controlPath ? [.POST] : [.GET, .HEAD]

@@ -4,6 +4,7 @@
 package enum AdminRefusal: String, CaseIterable {
     case needsTLS = "this address uses TLS"
     case needsCertificate = "a client certificate"
+    case otherHost = "this replica serves only its own host"
     case noPage = "there is no page"
 
     package init?(received body: String) {

@@ -82,6 +82,8 @@ package final class OtherMembers: Sendable {
             case 200: return Self.status(of: place.id, in: response.body).map(Finding.status) ?? .failure(Self.silence)
             case 400 where !gate.usesTLS: return .failure("uses TLS, and this replica has no tls setting")
             case 401: return .failure(refusal(at: place))
+            case 403 where AdminRefusal(received: String(decoding: response.body, as: UTF8.self)) == .otherHost:
+                return .failure(#"serves only its own host: set usersFile and tls, or "access": "open""#)
             case 403: return .failure("needs a client certificate")
             default: return .failure(Self.silence)
             }

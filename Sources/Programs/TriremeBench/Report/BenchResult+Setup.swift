@@ -43,7 +43,7 @@ extension BenchResult {
     /// The run's cluster file, without addresses, paths and what is new in each run.
     private var settings: JSON {
         guard let cluster, case .object(let all) = ClusterFileText.json(cluster) else { return .null }
-        let left = ["clusterID", "members", "group", "interface", "keyFile", "usersFile", "tls"]
+        let left = ["clusterID", "members", "group", "interface", "keyFile", "usersFile", "tls", "access"]
         let sites = JSON.Member(name: "sites", value: .array(cluster.members.compactMap(\.site).map(JSON.string)))
         return .object(all.filter { !left.contains($0.name) } + [sites])
     }

@@ -154,7 +154,7 @@ package final class BenchRun {
         // The load waits, however long that takes: what it waits for is measured.
         configuration.refuseAfterMilliseconds = 0
         // Nothing here outlives the run.
-        configuration.allowSingleCopy = true
+        (configuration.allowSingleCopy, configuration.access) = (true, .open)
         try configuration.validate()
         return configuration
     }

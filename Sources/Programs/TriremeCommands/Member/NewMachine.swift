@@ -18,6 +18,13 @@ struct NewMachine {
             + "\(name), with an empty directory and its option to join: joins in Swift, TRIREME_JOIN in C, join in C++ and Rust."
     }
 
+    /// Why no admin address would give the new machine the cluster file.
+    private var obstacle: String? {
+        if file.usersFile != nil, file.tls == nil { return "The new machine cannot log in without TLS" }
+        let isRefused: Bool = file.hostRestriction?.refuses(file.address(of: address)) ?? false
+        return isRefused ? "Without users, an admin address serves only its own host" : nil
+    }
+
     /// - Parameter words: the options that name the process that was asked.
     func instructions(noun: String, asking words: String, user: String?) -> String {
         let serve = "trireme serve --data DIR --replica \(id)"
@@ -26,12 +33,8 @@ struct NewMachine {
         if let tls = file.tls { text += "Give it its own \(tls.certificate) and \(tls.privateKey). " }
         guard !file.isOperable else { return text + Self.ofEmbedded("\(noun) \(id)", asking: words) }
         let members = file.members.filter { $0.id == asked } + file.members.filter { $0.id != id }
-        let canLogIn: Bool = file.usersFile == nil || file.tls != nil
-        guard canLogIn, let admin = members.lazy.compactMap(\.reachableAdminAddress).first else {
-            let obstacle: String =
-                canLogIn
-                ? "No \(noun) has an adminAddress that the new machine reaches"
-                : "The new machine cannot log in without TLS"
+        guard obstacle == nil, let admin = members.lazy.compactMap(\.reachableAdminAddress).first else {
+            let obstacle: String = obstacle ?? "No \(noun) has an adminAddress that the new machine reaches"
             return text + "\(obstacle), so write the cluster file here:\n\n"
                 + "    trireme member file \(words) >cluster.json\n\nCopy it to \(address), and start \(noun) \(id) there with an empty directory:\n\n"
                 + "    \(serve) --config cluster.json --join"

@@ -179,6 +179,13 @@ struct ServedMember: Sendable {
         required = try RequiredAccess(in: directory, &configuration, written: named, source: path)
     }
 
+    /// The replica makes the same check later, but only this refusal names the file. That may be the one in the data directory.
+    func checkExposure() throws(TriremeError) {
+        guard let own = configuration.address(of: entry.localAddress) else { return }
+        try configuration.refusePlaintext(at: own, source: source)
+        if !own.isLoopback, entry.role != .witness { Announcer.warn(configuration.hostRestriction?.sentence) }
+    }
+
     /// Stores the file of a member that has joined, so that later starts need only the directory. Returns what went wrong.
     func keep(in directory: String) -> String? {
         Announcer.warn(required?.store())

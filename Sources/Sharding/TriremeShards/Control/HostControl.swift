@@ -39,7 +39,9 @@ package final class HostControl: @unchecked Sendable {
     package init(_ host: any OperatedHost, directory: String, isLocalCluster: Bool = false) {
         (self.host, ranges) = (host, RangeControl(host))
         changes = ChangeControl(steward: host.steward, isLocalCluster: isLocalCluster)
-        socket = ControlSocket.forServing(in: directory) { host.logger.warning("\($0)") }
+        socket = ControlSocket.forServing(in: directory, group: host.links.configuration.controlGroup) {
+            host.logger.warning("\($0)")
+        }
     }
 
     /// Answers a request that comes within so long.
