@@ -20,6 +20,18 @@ struct UserCommand: ParsableCommand {
             member and send each replica SIGHUP.
             """, subcommands: [Add.self, Remove.self, List.self])
 
+    /// Prints a generated secret, alone on its line.
+    static func show(_ secret: [UInt8], of name: String) throws(TriremeError) {
+        if isatty(STDOUT_FILENO) == 1 { Terminal.complain("The secret of \(name), which is shown only now:") }
+        let line = secret + [UInt8(ascii: "\n")]
+        guard write(STDOUT_FILENO, line, line.count) == line.count else {
+            throw TriremeError(
+                .invalidConfiguration,
+                "the secret could not be printed (\(String(cString: strerror(errno)))), so no user was changed: send standard output elsewhere"
+            )
+        }
+    }
+
     struct Add: ParsableCommand {
         static let configuration: CommandConfiguration = CommandConfiguration(
             abstract: "Add a user, and print its new secret once.",
@@ -49,21 +61,10 @@ struct UserCommand: ParsableCommand {
                 let hash = SecretHash(of: secret, rounds: chooseSecret ? SecretHash.defaultRounds : 0)
                 let entry = UsersFile.Entry(name: name, permission: permission, hash: hash)
                 try UsersFile.add(entry, to: path, replacing: replace) { () throws(TriremeError) in
-                    if !chooseSecret { try show(secret) }
+                    if !chooseSecret { try UserCommand.show(secret, of: name) }
                 }
             } catch {
                 throw fail("user add", error)
-            }
-        }
-
-        private func show(_ secret: [UInt8]) throws(TriremeError) {
-            if isatty(STDOUT_FILENO) == 1 { Terminal.complain("The secret of \(name), which is shown only now:") }
-            let line = secret + [UInt8(ascii: "\n")]
-            guard write(STDOUT_FILENO, line, line.count) == line.count else {
-                throw TriremeError(
-                    .invalidConfiguration,
-                    "the secret could not be printed (\(String(cString: strerror(errno)))), so no user was changed: send standard output elsewhere"
-                )
             }
         }
     }

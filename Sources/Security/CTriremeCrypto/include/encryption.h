@@ -1,4 +1,4 @@
-// What Trireme uses of BoringSSL. Another library would replace encryption.c, and nothing else.
+// The ciphers and hashes that Trireme uses of BoringSSL. tls.h and certificates.h have the rest.
 #ifndef TRM_ENCRYPTION_H
 #define TRM_ENCRYPTION_H
 
