@@ -15,6 +15,11 @@ hosts() {
 }
 # on HOST COMMAND…
 on() { ip netns exec "${PREFIX}n$1" "${@:2}"; }
+# install_block SECTION N: the Nth block of commands in that section of the manual's page on installing.
+install_block() {
+    awk -v section="## $1" -v wanted="$2" '/^## /{ on = $0 == section } !on { next }
+        /^    / { if (!inside) number++; inside = 1; if (number == wanted) print substr($0, 5); next } { inside = 0 }' "$ROOT/docs/operating/install.md"
+}
 
 # config FILE MEMBER…: the members, in their order, as "HOST" or "HOST FORMER-HOST".
 config() {

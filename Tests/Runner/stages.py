@@ -89,7 +89,7 @@ REGULAR: list[Stage] = [
     # All tests of a process share a few threads. Beside anything that computes, their tasks would wait until their timeouts.
     Stage("replicas", rf"{FEW_AT_ONCE} {SUITES} --filter '^TriremeTests\.' --skip '{HOSTS}|FaultTests/everySite'", Load.ALONE, ("build-suites",), "suites"),
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{ENGINE_PARTS}|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
-    *scripts("chaos network switch daemons faults strangers sites cards closed", "networks"),
+    *scripts("chaos network switch daemons faults strangers sites cards closed init", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
              "founding recover returning replacing shards moves comparing contained c-library operable container simulator consortium", "processes"),
     *(Stage(f"released-{part}", f"Tests/Compatibility/run {part}", Load.WAITS, ("build",), "compatibility processes") for part in ("data", "names", "c")),
