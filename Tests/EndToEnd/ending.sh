@@ -32,14 +32,19 @@ for round in 1 2 3; do
 done
 say "ending: three sequencers ended while ten clients wrote at them, and no command was cut"
 
-# A deep pipeline never pauses, so the replica has to stop taking its commands.
+# A deep pipeline pauses only once its replies are held back. Another one still arrives in parts, and its library would send it again if it were cut.
 count() { on 2 redis-cli -h 10.77.0.2 get deep; }
 has_begun() { [[ $(count) =~ ^[0-9]{5,}$ ]]; }
 on 1 python3 "$(dirname "$0")/pipeline.py" 10.77.0.1 deep >"$WORK/replies" &
 load=$!
+on 1 python3 "$(dirname "$0")/pipeline-in-parts.py" 10.77.0.1 &
+parts=$!
+has_parts() { [ -n "$(on 2 redis-cli -h 10.77.0.2 get parts)" ]; }
+eventually 20 has_parts || die "ending: the pipeline in parts does not run"
 eventually 20 has_begun || die "ending: the pipeline does not run"
 stop 1
 wait $load
+wait $parts || die "ending: a pipeline that still arrived was cut"
 serving 2
 [ "$(count)" = "$(cat "$WORK/replies")" ] || die "ending: $(count) commands of a deep pipeline were executed, and $(cat "$WORK/replies") got their reply"
-say "ending: each executed command of a deep pipeline got its reply"
+say "ending: each executed command of a deep pipeline got its reply, and one that came in parts was finished"

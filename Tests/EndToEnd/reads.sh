@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Reads as redis-cli sees them: they are linearizable at every replica, they leave the log alone, and they need a quorum unless the
-# connection has sent READONLY.
+# connection has sent READMODE LOCAL.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 DIR=$WORK/cluster
@@ -66,8 +66,8 @@ end_children_of() { kill -CONT "$1" 2>/dev/null || true; }
 kill -STOP "${PIDS[0]}" "${PIDS[1]}"
 answer=$(ask 2 get key)
 [[ $answer == TRYAGAIN*"too few of the other members"* ]] || die "reads: a replica without peers answers GET with: $answer"
-answer=$(printf 'READONLY\nGET key\nREADWRITE\nGET key\n' | ask 2 | xargs)
-[[ $answer == "OK 30 OK TRYAGAIN"* ]] || die "reads: READONLY, GET, READWRITE, GET without peers are answered with: $answer"
+answer=$(printf 'READMODE LOCAL\nGET key\nREADMODE LINEARIZABLE\nREADONLY\nGET key\n' | ask 2 | xargs)
+[[ $answer == "OK 30 OK OK TRYAGAIN"* ]] || die "reads: a local GET, and one after READONLY, without peers are answered with: $answer"
 kill -CONT "${PIDS[0]}" "${PIDS[1]}"
 eventually 20 holds 2 key 30 || die "reads: the replica does not serve after its peers are back: $(ask 2 get key)"
-say "reads: a replica without peers refuses GET, answers it after READONLY, and serves again when they are back"
+say "reads: a replica without peers refuses GET, answers it after READMODE LOCAL, and serves again when they are back"

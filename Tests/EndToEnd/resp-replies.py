@@ -77,9 +77,8 @@ COMMANDS = [
     (0.5, lambda: ["COMMAND", "GETKEYS", "MSET", "a", "1", "b", "2"]),
     (3, lambda: [draw.choice(["MULTI", "MULTI", "DISCARD"])]),
     (4, lambda: ["EXEC"]),
-    # A value that is written again as it was does not end a transaction here. These always change.
     (1, lambda: ["WATCH", *some(lambda: [draw.choice(["w1", "w2"])], 2)]),
-    (1, lambda: ["INCR", draw.choice(["w1", "w2"])]),
+    (2, lambda: draw.choice([["SET", "w1", "1"], ["DEL", "w1"], ["HSET", "w2", "f", "1"], ["HDEL", "w2", "f"]])),
 ]
 WEIGHTS = [weight for weight, _ in COMMANDS]
 

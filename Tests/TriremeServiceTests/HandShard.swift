@@ -101,9 +101,12 @@ extension HandShards {
     }
 
     func spread(_ command: [UInt8], between: () throws -> Void = {}) throws -> String {
+        String(decoding: try spreadBytes(command, between: between), as: UTF8.self)
+    }
+    func spreadBytes(_ command: [UInt8], between: () throws -> Void = {}) throws -> [UInt8] {
         let spread = try command.withUnsafeBytes { try KeyValueSpread($0) }
         guard !spread.commands.isEmpty else {
-            return String(decoding: try spread.reply(to: .committed(replies: [], outputs: [])), as: UTF8.self)
+            return try spread.reply(to: .committed(replies: [], outputs: []))
         }
         let header = header(commands: spread.commands.count)
         let prepares = (0..<2).map { member in
@@ -118,7 +121,7 @@ extension HandShards {
             case .abort(.declined(let reply), _): .declined(reply)
             default: .declined(.init(index: 0, bytes: []))
             }
-        return String(decoding: try spread.reply(to: outcome), as: UTF8.self)
+        return try spread.reply(to: outcome)
     }
 
     func freeze(_ keys: [String]) throws -> RangeMove {

@@ -10,6 +10,27 @@ import TriremeKeyValue
 
     init() { for shard in shards { shard.version = 6 } }
 
+    /// The target's scan may have passed the keys' place before they arrived.
+    @Test func aScanThatSpansAMoveIsRefused() throws {
+        for shard in shards { shard.version = 9 }
+        for number in 0..<50 { shards[0].run(.set, ["{hello}\(number)", "1"]) }
+        func scan(_ cursor: Int64) -> [Substring] {
+            let reply = shards[0].read(encode(.scan, bytes: [bytes(cursor) + bytes(5), [], []]))
+            return String(decoding: reply, as: UTF8.self).split(separator: "\r\n")
+        }
+        let before = try #require(Int64(scan(0)[2]))
+        try HandStream(["bar"], in: shards).finish()
+        #expect(scan(before)[0].hasPrefix("-ERR ranges have moved"))
+        var (cursor, keys) = (Int64(0), Set<Substring>())
+        repeat {
+            let page = scan(cursor)
+            keys.formUnion(page.filter { $0.hasPrefix("{hello}") })
+            cursor = try #require(Int64(page.dropFirst(2).first ?? ""))
+            try shards[0].restart()
+        } while cursor != 0
+        #expect(keys.count == 50 && scan(before)[0].hasPrefix("-ERR ranges have moved"))
+    }
+
     private func fill(_ shard: HandShard, _ tag: String, keys: Int, bytes: Int = 10) {
         for first in stride(from: 0, to: keys, by: 100) {
             shard.run(

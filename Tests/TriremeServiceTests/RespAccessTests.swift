@@ -46,8 +46,8 @@ struct RespAccessTests {
         #expect(
             all.filter { !read.contains($0) }.joined(separator: " ") == """
                 auth command dbsize discard echo exec exists expiretime get getrange hello hexists hget hgetall hkeys \
-                hlen hmget hscan hstrlen hvals info keys mget multi pexpiretime ping pttl quit randomkey readonly \
-                readwrite reset role scan select strlen substr time touch ttl type unwatch watch
+                hlen hmget hscan hstrlen hvals info keys mget multi pexpiretime ping pttl quit randomkey readmode \
+                readonly readwrite reset role scan select strlen substr time touch ttl type unwatch watch
                 """)
         #expect(
             try commands(refusedWith: "-NOPERM", after: "AUTH secret\r\n") == [

@@ -80,7 +80,7 @@ struct Exchange: Sendable, CustomTestStringConvertible {
             array("x", String(repeating: "y", count: 200), "z"),
             "-ERR unknown command 'x', with args beginning with: '\(String(repeating: "y", count: 128))' \r\n"),
         Exchange(array(""), "-ERR unknown command '', with args beginning with: \r\n"),
-        Exchange(array("COMMAND", "COUNT"), ":88\r\n"),
+        Exchange(array("COMMAND", "COUNT"), ":89\r\n"),
         Exchange(
             array("COMMAND", "DOCS", "getdel", "none"),
             "*2\r\n$6\r\ngetdel\r\n*8\r\n$7\r\nsummary\r\n$36\r\nRemoves a key, and returns its value\r\n"

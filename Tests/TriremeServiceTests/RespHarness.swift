@@ -17,7 +17,7 @@ final class HandSink: RespClient, RespClientProvider, @unchecked Sendable {
     var diskIsFull = false
     /// The agreed time in milliseconds, and the version of the state machine in force.
     var time: UInt64 = 1_000_000
-    var version = 4
+    var version = 8
     private(set) var pending: [(tag: UInt64, bytes: [UInt8], mode: ReadMode?)] = []
     /// Of all commands that had one. Nothing judges them here.
     private(set) var envelopes: [Envelope] = []

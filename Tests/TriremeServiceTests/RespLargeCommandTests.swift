@@ -28,7 +28,7 @@ import TriremeRuntime
                 == "+OK\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:400000\r\n:1\r\n:200000\r\n")
     }
 
-    @Test(arguments: ["", "READONLY\r\n"]) func aLongQueryGoesAsACommand(before: String) throws {
+    @Test(arguments: ["", "READMODE LOCAL\r\n"]) func aLongQueryGoesAsACommand(before: String) throws {
         let client = try harness().connect()
         _ = try client.ask("SET k v\r\n" + before)
         try client.send(array("EXISTS", "k", long))

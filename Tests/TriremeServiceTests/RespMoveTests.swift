@@ -57,6 +57,8 @@ private func never<Value: Sendable>() async -> Value { await withUnsafeContinuat
         let next = RespHarness(eventLoop: cluster.harness.eventLoop)
         cluster.client.channel.connect(to: try .init(ipAddress: "192.0.2.1", port: 1), promise: nil)
         #expect(try cluster.ask("CLIENT SETNAME ada\r\nWATCH hello") == "+OK\r\n+OK\r\n")
+        // A real replica of the same shard has executed that WATCH, too.
+        _ = try next.connect().ask("WATCH hello\r\n")
         try cluster.client.send("INCR bar\r\nMULTI\r\nINCRBY bar 5\r\nEX")
         cluster.harness.loop.pass(to: next.loop)
         let owed = try cluster.client.ask("EC\r\nCLIENT GETNAME\r\n")
@@ -105,6 +107,36 @@ private func never<Value: Sendable>() async -> Value { await withUnsafeContinuat
         #expect(try ask("SESSION.RUN \(session) 0 0 GET bar", refusedWith: "locked").hasPrefix("-LOCKED "))
         #expect(try ask("WATCH bar", refusedWith: "locked").hasPrefix("-TRYAGAIN "))
         #expect(try cluster.ask("MULTI\r\nSET bar 1\r\nEXEC").contains("-EXECABORT"))
+    }
+
+    @Test(arguments: ["5061 1", "locked", "split"]) func anExecAfterWatchIsNotRedirected(refusal: String) throws {
+        _ = try cluster.ask("WATCH bar\r\nMULTI\r\nSET bar 1")
+        #expect(try ask("EXEC", refusedWith: refusal).hasPrefix("-EXECABORT "))
+    }
+
+    /// The library resends the first commands only after the last reply.
+    @Test(arguments: [0, 10_000]) func aPipelineDoesNotOvertakeItsRedirectedCommands(milliseconds: Int64) throws {
+        #expect(try cluster.ask("SET foo 1\r\nSET foo 2").hasPrefix("-MOVED"))
+        move("foo", to: 0, epoch: 1)
+        cluster.wait(milliseconds: milliseconds)
+        let replies = try cluster.ask("SET bar 3\r\nSET foo 3\r\nGET bar").split(separator: "\r\n")
+        let expected = milliseconds == 0 ? ["+OK", "-TRYAGAIN", "-TRYAGAIN"] : ["+OK", "+OK", "$1", "3"]
+        #expect(replies.map { String($0.prefix { $0 != " " }) } == expected)
+        #expect(try cluster.harness.connect().ask("SET foo 4\r\n") == "+OK\r\n")
+    }
+
+    @Test func nothingFollowsACommandThatTheLogMayRedirect() throws {
+        var view = RangeView()
+        view.places.merge([.init(12_182...12_182, shard: 1, epoch: 0)])
+        view.expected = KeyRanges([12_182])
+        cluster.host.note(view, of: 0)
+        try cluster.client.send("SET foo 1\r\nSET foo 2\r\n")
+        #expect(sink.pending.count == 1)
+        move("foo", to: 0, epoch: 1)
+        sink.answer(Array("-TRYAGAIN trireme-shard 12182 1\r\n".utf8))
+        cluster.wait(milliseconds: 500)
+        let replies = try cluster.client.received()
+        #expect(sink.pending.isEmpty && replies.hasPrefix("-MOVED") && replies.contains("might overtake"))
     }
 
     @Test func aRangeThatIsOnItsWayHereIsLeftToTheLog() throws {

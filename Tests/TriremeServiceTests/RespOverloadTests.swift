@@ -52,6 +52,17 @@ import TriremeRuntime
         #expect(try first.ask("INCR n\r\n") == ":1\r\n")
     }
 
+    @Test func aRefusedExecAfterWatchInvitesNoRetry() throws {
+        harness.sink.room = 1
+        let watcher: RespHarness.Client = try harness.connect()
+        #expect(try watcher.ask("WATCH n\r\n") == "+OK\r\n")
+        harness.sink.room = 0
+        try watcher.send("MULTI\r\nSET n 1\r\nEXEC\r\n")
+        _ = try crowd()
+        pass(milliseconds: 2_100)
+        #expect(try replies(watcher) == ["+OK", "+QUEUED", "-EXECABORT"])
+    }
+
     @Test func aRefusedPipelineWhoseEndIsUnknownEndsItsConnection() throws {
         let (long, others) = (try client("INCR n\r\n"), try crowd())
         try long.send(String(repeating: array("SET", "n", String(repeating: "7", count: 2_000)), count: 70))

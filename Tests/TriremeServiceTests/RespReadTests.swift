@@ -10,7 +10,7 @@ import TriremeRuntime
         let client = try harness.connect()
         let commands = [
             "get a", "mget a b", "strlen a", "getrange a 0 1", "exists a b", "ttl a", "type a", "keys *", "scan 0",
-            "randomkey", "dbsize", "hget a b", "hgetall a", "hlen a", "hexists a b", "hscan a 0", "getex a", "watch a",
+            "randomkey", "dbsize", "hget a b", "hgetall a", "hlen a", "hexists a b", "hscan a 0", "getex a",
         ]
         try client.send(commands.map { $0 + "\r\n" }.joined())
         #expect(modes == commands.map { _ in .linearizable })
@@ -51,13 +51,25 @@ import TriremeRuntime
         #expect(replies.hasPrefix("$-1\r\n-TRYAGAIN this replica's disk is full") && replies.hasSuffix("+PONG\r\n"))
     }
 
-    @Test(arguments: ["readwrite", "reset"]) func readOnlyMakesReadsLocalUntil(end: String) throws {
+    @Test(arguments: ["readmode linearizable", "readwrite", "reset"]) func readsAreLocalUntil(end: String) throws {
         let client = try harness.connect()
-        try client.send("readonly\r\nget a\r\n\(end)\r\nget a\r\nmulti\r\nreadonly\r\ndiscard\r\nget a\r\n")
+        try client.send("readmode local\r\nget a\r\n\(end)\r\nget a\r\nmulti\r\nreadmode local\r\ndiscard\r\nget a\r\n")
         #expect(modes == [.local], "a read of another strength could overtake it")
         harness.sink.execute()
         harness.eventLoop.run()
         #expect(modes == [.linearizable, .linearizable])
+    }
+
+    @Test func readOnlyChangesNothingAtAMaster() throws {
+        let client = try harness.connect()
+        try client.send("READONLY\r\nREADMODE stale\r\nGET a\r\nREADMODE LOCAL\r\n")
+        #expect(modes == [.linearizable])
+        #expect(try client.ask("") == "+OK\r\n-ERR READMODE takes LOCAL or LINEARIZABLE\r\n$-1\r\n+OK\r\n")
+    }
+
+    @Test func aWatchGoesThroughTheLog() throws {
+        try harness.connect().send("READMODE LOCAL\r\nWATCH a\r\nGET a\r\n")
+        #expect(modes == [nil, nil])
     }
 
     @Test func aRefusedReadSaysWhy() throws {
@@ -70,7 +82,7 @@ import TriremeRuntime
     @Test func belowClusterVersion8OnlyLocalReadsGoPastTheLog() throws {
         harness.sink.readsMayUseLog = false
         try harness.connect().send("get a\r\n")
-        try harness.connect(id: 8).send("readonly\r\nget a\r\n")
+        try harness.connect(id: 8).send("readmode local\r\nget a\r\n")
         #expect(modes == [nil, .local])
     }
 }

@@ -15,15 +15,53 @@ private final class FullSocket: ChannelOutboundHandler {
     @Test func aConnectionThatRetiresEndsBehindItsNextReplies() throws {
         let harness = RespHarness()
         let (busy, idle) = (try harness.connect(id: 1), try harness.connect(id: 2))
-        try busy.send("SET a 1\r\nGET a\r\n")
+        try busy.send("SET a 1\r\n")
         harness.loop.retire()
         harness.eventLoop.run()
         #expect(!busy.isClosed && !idle.isClosed)
-        harness.sink.execute(1)
-        #expect(try busy.received() == "+OK\r\n" && !busy.isClosed, "a command that was sent is still under way")
         harness.sink.execute()
-        #expect(try busy.received() == "$1\r\n1\r\n" && busy.isClosed)
+        #expect(try busy.received() == "+OK\r\n" && busy.isClosed)
         #expect(try idle.ask("PING\r\n") == "+PONG\r\n" && idle.isClosed)
+    }
+
+    /// Its library would send all of it again if the connection ended after a part.
+    @Test func aPipelineThatComesInPartsIsFinished() throws {
+        let harness = RespHarness()
+        let client = try harness.connect()
+        #expect(try client.ask("INCR a\r\nINCR a\r\n") == ":1\r\n:2\r\n")
+        harness.loop.retire()
+        for _ in 3...6 {
+            harness.eventLoop.advanceTime(by: .milliseconds(499))
+            #expect(harness.loop.connectionCounts == (open: 1, busy: 1))
+            #expect(try client.ask("INCR a\r\n") == "", "with its replies, the client would begin another pipeline")
+        }
+        harness.eventLoop.advanceTime(by: .milliseconds(500))
+        #expect(try client.received() == ":3\r\n:4\r\n:5\r\n:6\r\n" && client.isClosed)
+    }
+
+    @Test func repliesThatWaitForAPauseAreBounded() throws {
+        var configuration = RespConfiguration()
+        configuration.outputBytesMaximum = 16
+        let harness = RespHarness(configuration)
+        let client = try harness.connect()
+        _ = try client.ask("SET a 1\r\nSET a 1\r\n")
+        harness.loop.retire()
+        let early = try client.ask(String(repeating: "PING\r\n", count: 9))
+        harness.eventLoop.advanceTime(by: .milliseconds(500))
+        #expect(
+            try early == String(repeating: "+PONG\r\n", count: 6) && client.received() == "+PONG\r\n+PONG\r\n+PONG\r\n")
+    }
+
+    @Test func aPipelineThatOutlastsTheShutdownGetsErrorsForItsRest() throws {
+        let harness = RespHarness()
+        let client = try harness.connect()
+        try client.send("INCR a\r\nINCR a\r\nIN")
+        harness.loop.retire()
+        harness.loop.refusePipelines()
+        #expect(try client.ask("CR a\r\nPING\r\n") == "")
+        harness.eventLoop.advanceTime(by: .milliseconds(500))
+        let replies = try client.received().split(separator: "\r\n").map { $0.prefix { $0 != " " } }
+        #expect(replies == [":1", ":2", "-TRYAGAIN", "-TRYAGAIN"] && client.isClosed)
     }
 
     @Test func aShutdownWaitsForAPendingWait() throws {
@@ -33,6 +71,7 @@ private final class FullSocket: ChannelOutboundHandler {
         harness.loop.retire()
         #expect(harness.loop.connectionCounts == (open: 1, busy: 1))
         harness.sink.held[3]?.execute()
+        harness.eventLoop.advanceTime(by: .milliseconds(500))
         #expect(try client.received() == ":2\r\n" && client.isClosed)
         #expect(harness.loop.connectionCounts == (open: 0, busy: 0))
     }

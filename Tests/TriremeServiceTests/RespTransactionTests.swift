@@ -1,5 +1,8 @@
 // Transactions: all or nothing, in one piece, and only if what was watched is as it was.
 import Testing
+import TriremeKeyValue
+import TriremeRESP
+import TriremeRuntime
 
 @Suite struct RespTransactionTests {
     private static let queued = "+QUEUED\r\n"
@@ -28,7 +31,7 @@ import Testing
         let (client, other) = (try harness.connect(), try harness.connect(id: 8))
         for (change, isDone) in [
             ("", true), ("SET other 1\r\n", true), ("SET a 2\r\n", false), ("DEL b\r\n", false),
-            ("EXPIRE a 100\r\n", false),
+            ("EXPIRE a 100\r\n", false), ("INCR a\r\nDECR a\r\n", false), ("SET none 1\r\nDEL none\r\n", false),
         ] {
             _ = try other.ask("MSET a 1 b 2\r\nDEL new\r\n")
             // EXEC may come before the log has answered WATCH.
@@ -43,6 +46,36 @@ import Testing
             try client.ask("WATCH a\r\nMULTI\r\nINCR a\r\nEXEC\r\n") == "+OK\r\n+OK\r\n" + Self.queued + "*1\r\n:2\r\n")
         _ = try client.ask("WATCH a\r\nUNWATCH\r\nSET a 7\r\n")
         #expect(try client.ask("MULTI\r\nEXEC\r\n") == "+OK\r\n*0\r\n")
+    }
+
+    /// A client repeats what gets TRYAGAIN, and the WATCH would not guard that.
+    @Test(arguments: [false, true], [false, true]) func aRefusedExecAbortsIfKeysWereWatched(watches: Bool, atOnce: Bool)
+        throws
+    {
+        let harness = RespHarness()
+        let client = try harness.connect()
+        _ = try client.ask((watches ? "WATCH a\r\n" : "") + "MULTI\r\nSET a 1\r\n")
+        harness.sink.diskIsFull = atOnce
+        try client.send("EXEC\r\nSET b 1\r\nPING\r\n")
+        harness.sink.fail(.refused(.diskFull))
+        let replies = try client.received().split(separator: "\r\n")
+        #expect(
+            replies.map { $0.prefix { $0 != " " } } == [watches ? "-EXECABORT" : "-TRYAGAIN", "-TRYAGAIN", "+PONG"])
+        #expect(replies[0].contains("disk is full"))
+        harness.sink.diskIsFull = false
+        #expect(try client.ask("WATCH a\r\nMULTI\r\nINCR a\r\nEXEC\r\n").hasSuffix("*1\r\n:1\r\n"))
+    }
+
+    @Test func aConnectionWatchesNoMoreKeysThanTheStoreKeeps() throws {
+        let sink = HandSink()
+        (sink.commandBytesMaximum, sink.takesEnvelopes) = (1 << 20, true)
+        let client = try RespHarness(.init(), sink).connect()
+        let keys = Array(repeating: "k", count: KeyValueWatches.keysMaximum)
+        #expect(
+            try client.ask("WATCH a\r\n" + array(["WATCH"] + keys)).hasPrefix(
+                "+OK\r\n-ERR a connection may watch 65536"))
+        #expect(try client.ask("MULTI\r\nEXEC\r\n") == "+OK\r\n" + Self.aborted)
+        #expect(try client.ask("UNWATCH\r\nWATCH a\r\nMULTI\r\nEXEC\r\n").hasSuffix("*0\r\n"))
     }
 
     @Test func itsEndsHaveTheirOrder() throws {

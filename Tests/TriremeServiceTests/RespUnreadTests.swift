@@ -104,6 +104,32 @@ private final class FullSocket: ChannelOutboundHandler {
         #expect(try client.harness.connect(id: 8).ask("EXISTS last\r\n") == ":1\r\n")
     }
 
+    /// Such a client would time out in its write, and send everything again.
+    @Test(arguments: [false, true]) func whoCannotFinishWritingGetsErrorsForTheRest(readsMeanwhile: Bool) throws {
+        var configuration = RespConfiguration()
+        (configuration.unreadBytesMaximum, configuration.unreadBytesOfAllMaximum) = (50_000, 100_000)
+        let harness = RespHarness(configuration)
+        let client = try harness.connect()
+        let socket = try FullSocket(client)
+        _ = try client.ask("SET k \(Self.value)\r\n")
+        socket.fill()
+        _ = try client.ask(String(repeating: "GET k\r\n", count: 90))
+        let writes = String(repeating: array("APPEND", "log", Self.value), count: 1_100)
+        try client.send(writes)
+        if readsMeanwhile { socket.read() }
+        harness.eventLoop.advanceTime(by: .seconds(1))
+        try client.send(String(repeating: "PING\r\n", count: 20_000))
+        socket.drain()
+        var replies = try client.ask("")
+        harness.eventLoop.advanceTime(by: .milliseconds(500))
+        replies += try client.received()
+        let lines = replies.utf8.split(separator: UInt8(ascii: "\n"))
+        let refused = lines.count { $0.starts(with: "-TRYAGAIN ".utf8) }
+        #expect(lines.count == 2 * 90 + 21_100 && refused == (readsMeanwhile ? 0 : 21_100))
+        #expect(client.isClosed == !readsMeanwhile)
+        #expect(try harness.connect(id: 8).ask("EXISTS log\r\n") == (readsMeanwhile ? ":1\r\n" : ":0\r\n"))
+    }
+
     /// Each is far from its own bound, and together they are over that of all.
     @Test func allClientsTogetherAreBounded() throws {
         var configuration = RespConfiguration()

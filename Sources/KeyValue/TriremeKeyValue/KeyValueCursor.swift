@@ -102,6 +102,8 @@ struct KeyValueRestore {
     var format: UInt32 = 1
     var left: UInt64 = 0
     var digest: UInt64 = 0
+    /// The store gets them at the end, since each restored key would count as a write.
+    var watches: KeyValueWatches = KeyValueWatches()
     /// Large hashes that still lack fields, by their numbers in the snapshot.
     var openHashes: [UInt64: (record: KeyValueRecord, left: UInt64)] = [:]
 }

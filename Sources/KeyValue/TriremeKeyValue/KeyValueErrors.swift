@@ -1,6 +1,6 @@
 // Errors that the state machine answers with. Where Redis has the same error, these are its words, since clients compare them.
 
-enum KeyValueError {
+package enum KeyValueError {
     static let malformed: StaticString = "-ERR malformed command\r\n"
     static let tooNew: StaticString =
         "-ERR not executed: this command needs every member to have run a program that knows it; 'trireme status' shows which member is silent or runs an earlier program\r\n"
@@ -11,6 +11,8 @@ enum KeyValueError {
     static let decimalOverflow: StaticString = "-ERR increment would produce NaN or Infinity\r\n"
     static let fieldNotAnInteger: StaticString = "-ERR hash value is not an integer\r\n"
     static let fieldNotADecimal: StaticString = "-ERR hash value is not a float\r\n"
+    package static let movedDuringScan: StaticString =
+        "-ERR ranges have moved between shards since this SCAN began, so it could miss keys: begin again with cursor 0 at every shard\r\n"
     static let noSuchKey: StaticString = "-ERR no such key\r\n"
     static let outOfMemory: StaticString = "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
 }

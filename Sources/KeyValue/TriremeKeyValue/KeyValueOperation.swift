@@ -20,9 +20,9 @@ public enum KeyValueOperation: UInt8, Sendable {
 
     /// Its arguments are encoded commands: all of them, or none where one `unchanged` does not hold.
     case transaction = 12
-    /// Within a transaction: a key, and the fingerprint that it must still have.
+    /// Within a transaction: a key, and the stamp that it must still have (``KeyValueWatches``).
     case unchanged = 13
-    /// Eight bytes for each key: 0 where it is absent.
+    /// WATCH. The reply is a stamp of eight bytes for each key. It counts as a read, but from version 8 on it must go through the log.
     case fingerprint = 14
     /// Within a transaction: a reply that the front end has given already.
     case say = 15

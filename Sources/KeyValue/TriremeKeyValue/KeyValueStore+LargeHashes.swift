@@ -55,6 +55,7 @@ extension KeyValueStore {
         // Fields are freed faster than they are allocated, so waste does not pile up.
         if !waste.isEmpty { waste.releaseFields(2) }
         note(.field, record.key, name)
+        watches.noteWrite(large.keyHash)
         return change(large, record) { cursor in
             large.set(name, value) { cursor.setAside($0, of: large, number: $1) }
         }
@@ -64,7 +65,11 @@ extension KeyValueStore {
         _ name: UnsafeRawBufferPointer, of large: KeyValueLargeHash, _ record: KeyValueRecord
     ) -> Bool {
         note(.field, record.key, name)
-        return change(large, record) { cursor in large.remove(name) { cursor.setAside($0, of: large, number: $1) } }
+        let wasThere = change(large, record) { cursor in
+            large.remove(name) { cursor.setAside($0, of: large, number: $1) }
+        }
+        if wasThere { watches.noteWrite(large.keyHash) }
+        return wasThere
     }
     @inline(__always)
     private mutating func change(

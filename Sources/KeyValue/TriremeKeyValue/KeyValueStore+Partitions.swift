@@ -55,6 +55,10 @@ extension KeyValueStore: PartitionedStateMachine {
             bytes.withUnsafeBytes { bytes in
                 guard let command = KeyValueCommand(bytes) else { return replies.write(KeyValueError.malformed) }
                 for place in 0..<partitions.count { partitions[place].removeSomeExpired() }
+                if command.operation == .fingerprint {
+                    var keys = command.arguments
+                    while let key = keys.take() { partitions[place(of: key, among: partitions.count)].watch(key) }
+                }
                 if command.operation.isRead, !replies.isWanted { return }
                 stores.removeAll(keepingCapacity: true)
                 borrow(partitions, &stores) { $0.run(command, &replies) }

@@ -97,6 +97,7 @@ extension KeyValueStore {
         usedBytes += Self.cost(key.count, valueBytes, form)
         rangeSizes.change(KeyRange.of(key), keys: 1, bytes: Self.cost(key.count, valueBytes, form))
         note(.key, key)
+        watches.noteWrite(hash)
         sizes?.change(hash, from: 0, to: KeyValueArena.pieceBytes(record.sizeClass))
         table.insert(record, hash)
         return record
@@ -111,6 +112,7 @@ extension KeyValueStore {
     ) -> KeyValueRecord {
         let old = place.record
         if !isNoted { note(.key, old.key) }
+        watches.noteWrite(hash)
         preserve(old)
         sum &-= old.digest
         let scheduled = old.form.contains(.expires) ? (deadline: old.deadline, place: old.deadlinePlace) : nil

@@ -15,7 +15,7 @@ extension KeyValueStore {
         endSnapshot()
         removeAll()
         cursor.forgetMarks()
-        restoring = KeyValueRestore()
+        (restoring, watches) = (KeyValueRestore(), KeyValueWatches())
     }
     package mutating func continueRestore(from reader: inout SnapshotReader) throws {
         // As fast as the new state comes, so that both together take no more than one.
@@ -35,10 +35,10 @@ extension KeyValueStore {
     /// Like the two readers after it, this returns false and reads nothing where the piece ends too early.
     private mutating func readHeader(_ reader: inout SnapshotReader) throws -> Bool {
         var bytes = reader.peek(UInt32.self) == 3 ? 24 : 20
-        if bytes == 24, reader.leftBytes >= bytes,
-            reader.unread.loadUnaligned(fromByteOffset: 20, as: UInt32.self) & 2 != 0
-        {
-            bytes += KeyValueQuota.bytesInSnapshots
+        if bytes == 24, reader.leftBytes >= bytes {
+            let flags = reader.unread.loadUnaligned(fromByteOffset: 20, as: UInt32.self)
+            if flags & 2 != 0 { bytes += KeyValueQuota.bytesInSnapshots }
+            if flags & 4 != 0 { bytes += KeyValueWatches.bytesInSnapshot(reader.unread, at: bytes) }
         }
         guard reader.leftBytes >= bytes || reader.isLast else { return false }
         let format = try reader.read(UInt32.self)
@@ -49,9 +49,10 @@ extension KeyValueStore {
         restoring.left = try reader.read(UInt64.self)
         restoring.digest = try reader.read(UInt64.self)
         let flags = try format >= 3 ? reader.read(UInt32.self) : 0
-        guard flags <= 3 else { throw SnapshotError.malformed("flags that this binary does not know") }
+        guard flags <= 7 else { throw SnapshotError.malformed("flags that this binary does not know") }
         hasTimer = flags & 1 != 0
         use(flags & 2 == 0 ? KeyValueQuota() : try KeyValueQuota(from: &reader))
+        if flags & 4 != 0 { restoring.watches = try KeyValueWatches(from: &reader) }
         restoring.hasHeader = true
         return true
     }
@@ -129,6 +130,7 @@ extension KeyValueStore {
         guard restoring.hasHeader, restoring.left == 0, restoring.openHashes.isEmpty else {
             throw SnapshotError.truncated(neededBytes: 8, leftBytes: 0)
         }
+        watches = exchange(&restoring.watches, with: KeyValueWatches())
         guard digest == restoring.digest else {
             throw SnapshotError.malformed("its keys and values do not have the digest that it names")
         }

@@ -9,7 +9,8 @@ package struct DamagedMemory: Error, CustomStringConvertible {
 
 extension KeyValueStore {
     /// Format 2 has forms and deadlines. It is written once version 2 of the state machine is in force, which alone has any.
-    /// Format 3 has large hashes and the timer's flag, and belongs to version 4 in the same way. A second flag says that limits follow.
+    /// Format 3 has large hashes and the timer's flag, and belongs to version 4 in the same way. A second flag says that limits follow,
+    /// and a third one that watched keys follow.
     static let newestFormat: UInt32 = 3
 
     /// A record is about to change: if a snapshot still has to write it, its present image is set aside. One comparison while no
@@ -34,8 +35,9 @@ extension KeyValueStore {
         try writer.write(UInt64(table.count))
         try writer.write(digest)
         guard format >= 3 else { return }
-        try writer.write(UInt32((hasTimer ? 1 : 0) | (quota.lowest == nil ? 0 : 2)))
+        try writer.write(UInt32((hasTimer ? 1 : 0) | (quota.lowest == nil ? 0 : 2) | (watches.wasUsed ? 4 : 0)))
         if quota.lowest != nil { try quota.write(to: &writer) }
+        if watches.wasUsed { try watches.write(to: &writer) }
     }
 
     /// Format, number of keys and digest, then each key and value behind their lengths, and its deadline if it has one.

@@ -32,6 +32,7 @@ extension KeyValueStore {
         else { return false }
         preserve(record)
         note(.key, key)
+        watches.noteWrite(hash)
         let digest = KeyValueStringDigest.of(value, hash)
         sum &+= digest &- record.digest
         record.digest = digest

@@ -20,6 +20,7 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     var keepsDeadlinesFrom: UInt64 = .max
     var limits: KeyValueLimits
     var quota: KeyValueQuota = KeyValueQuota()
+    var watches: KeyValueWatches = KeyValueWatches()
     package static var usualSeed: UInt64 { 0x5452_4952_454D_4531 }
     private let seed: UInt64
     /// The sum of the records' digests: it depends on what is there, not on how it came there.
@@ -31,6 +32,8 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     /// What is given back to the system bit by bit.
     var waste = KeyValueWaste()
     var rangeSizes: KeyValueRangeSizes
+    /// Of its shard's `Participant`; `nil` in a store that is not a shard.
+    var epochSum: Int?
     /// While a stream leaves.
     var journal: ChangeJournal?
     /// ``removeAll()`` sets it.
@@ -54,6 +57,7 @@ package struct KeyValueStore: StateMachine, ~Copyable {
         figures: KeyValueFigures? = nil, isShard: Bool = false
     ) {
         rangeSizes = KeyValueRangeSizes(isKept: isShard)
+        epochSum = isShard ? 0 : nil
         precondition(limits.keyBytes <= KeyValueRecord.keyBytesMaximum, "a record has no room for so long a key")
         self.limits = limits
         self.seed = seed
@@ -62,15 +66,18 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     }
 
     package var count: Int { table.count }
-    package var digest: UInt64 { Self.digest(sum: sum, count: table.count) &+ quota.digest }
+    package var digest: UInt64 { Self.digest(sum: sum, count: table.count) &+ quota.digest &+ watches.digest }
     static func digest(sum: UInt64, count: Int) -> UInt64 { sum &+ UInt64(count) &* 0x9E37_79B9_7F4A_7C15 }
     /// Bytes that the values' memory was given by the system.
     package var reservedBytes: Int { arena.reservedBytes + fieldMemory.reservedBytes }
     /// Version 2 has deadlines, transactions, hashes, and longer values. Version 3 has SET IFEQ, and counts a field that one HSET names twice once.
-    /// Version 4 has the timer, large hashes, and values of 16 MiB.
+    /// Version 4 has the timer, large hashes, and values of 16 MiB. Version 8 has ``KeyValueWatches``. The other versions are those of ``KeyValueShard``.
     package var newestVersion: Int { KeyValueLimits.newestVersion }
 
     package mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
+        precondition(
+            !(KeyValueShard.stepsVersion..<KeyValueWatches.firstVersion).contains(batch.version),
+            "this log belongs to a shard, and the cluster file has no shards: start with the file that lists them")
         if !waste.isEmpty { waste.release() }
         beginChanges(batch)
         withUnsafeTemporaryAllocation(of: KeyValueLookahead.Entry.self, capacity: KeyValueLookahead.capacity) {
@@ -104,11 +111,22 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     mutating func execute(_ command: KeyValueCommand?, _ hash: UInt64, _ replies: inout ReplyWriter) {
         guard let command else { return replies.write(KeyValueError.malformed) }
         removeSomeExpired()
-        if command.operation.isRead, !replies.isWanted { return }
+        if command.operation.isRead {
+            if command.operation == .fingerprint { watch(keysOf: command) }
+            guard replies.isWanted else { return }
+        }
         if command.operation == .set, command.flags.isEmpty, setInPlace(command, hash) {
             return replies.write("+OK\r\n")
         }
         respond(to: command, hash, &replies)
+    }
+
+    @inline(never)
+    mutating func watch(keysOf command: KeyValueCommand) { command.visitKeys { watch($0) } }
+
+    /// Every replica does this for a WATCH in the log, also if another one replies ◆.
+    mutating func watch(_ key: UnsafeRawBufferPointer) {
+        if moment.hasTokens { watches.watch(hash(key), range: KeyRange.of(key), at: now) }
     }
 
     @inline(never)

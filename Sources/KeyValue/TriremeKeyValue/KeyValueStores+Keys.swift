@@ -5,9 +5,24 @@ extension KeyValueStores {
     /// Some long keys may exceed it, but not by much.
     private static let scanBytesMaximum = 1 << 20
 
+    /// A shard's cursor has a mark from this bit on, which changes when ranges move. The cursor stays below 2^53, for clients that use a `Double`.
+    private static var markShift: UInt64 { 34 }
+    /// 0 where cursors have no mark.
+    private var scanMark: UInt64 {
+        guard self[0].pointee.version >= KeyValueShard.watchesVersion, let sum = self[0].pointee.epochSum else {
+            return 0
+        }
+        return UInt64(1 + sum % 524_287)
+    }
+
     /// The cursor goes through the partitions one after another.
     func scan(_ command: KeyValueCommand, _ replies: inout ReplyWriter) {
-        let start = UInt64(bitPattern: KeyValueCommand.number(command.first))
+        var start = UInt64(bitPattern: KeyValueCommand.number(command.first))
+        let mark = scanMark
+        if mark != 0, start >> Self.markShift != 0 {
+            guard start >> Self.markShift == mark else { return replies.append(KeyValueError.movedDuringScan) }
+            start ^= mark << Self.markShift
+        }
         let records = Int(clamping: max(1, KeyValueCommand.number(command.first, at: 8)))
         let wanted = command.flags.contains(.hasPattern) ? KeyValuePattern(command.second) : nil
         var found: [KeyValueRecord] = []
@@ -31,7 +46,7 @@ extension KeyValueStores {
             }
         }
         guard self[0].pointee.admit(replyBytes: bytes + 16 * found.count, &replies) else { return }
-        let end = place == count ? 0 : next * UInt64(count) + UInt64(place)
+        let end = place == count ? 0 : (next * UInt64(count) + UInt64(place)) | mark << Self.markShift
         replies.append("*2\r\n")
         withDecimal(Int64(bitPattern: end)) { replies.appendBulk($0) }
         appendKeys(found, &replies)

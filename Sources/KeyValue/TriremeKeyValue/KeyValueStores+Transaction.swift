@@ -2,7 +2,7 @@
 import Trireme
 
 extension KeyValueStores {
-    /// Executes all commands, or none if a key that was watched is not as it was. The reply is an array of theirs, or null.
+    /// Executes all commands, or none if a watched key has changed. The reply is an array of theirs, or null.
     ///
     /// An error of one command is its reply, and the others are executed all the same, as Redis does it.
     func transact(_ command: KeyValueCommand, _ replies: inout ReplyWriter) {
@@ -21,8 +21,7 @@ extension KeyValueStores {
                 return replies.append(KeyValueError.tooNew)
             }
             if part.operation == .unchanged {
-                let found = self[part.first].pointee.fingerprint(part.first)
-                if found != UInt64(bitPattern: part.amount) { isUnchanged = false }
+                if !self[part.first].pointee.holds(part) { isUnchanged = false }
             } else {
                 count += 1
             }

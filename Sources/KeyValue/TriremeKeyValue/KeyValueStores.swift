@@ -53,7 +53,7 @@ struct KeyValueStores {
         case .transaction: transact(command, &replies)
         case .fingerprint:
             var keys = command.arguments
-            while let key = keys.take() { replies.append(self[key].pointee.fingerprint(key)) }
+            while let key = keys.take() { replies.append(self[key].pointee.stamp(key)) }
         case .say: replies.append(command.first)
         case .tick:
             let isMore = (0..<count).reduce(false) { self[$1].pointee.tick() || $0 }
@@ -184,5 +184,13 @@ extension KeyValueStore {
     func shows(_ record: KeyValueRecord) -> Bool { !record.isExpired(now) && !rangeSizes.hides(record.key) }
 
     /// Another number whenever a key has another value or deadline; 0 where it is absent.
-    func fingerprint(_ key: UnsafeRawBufferPointer) -> UInt64 { value(of: key).map { $0.digest | 1 } ?? 0 }
+    private func fingerprint(_ key: UnsafeRawBufferPointer) -> UInt64 { value(of: key).map { $0.digest | 1 } ?? 0 }
+    fileprivate func stamp(_ key: UnsafeRawBufferPointer) -> UInt64 {
+        watches.stamp(hash(key), fingerprint: fingerprint(key))
+    }
+    /// Whether the condition of an `unchanged` holds.
+    func holds(_ condition: KeyValueCommand) -> Bool {
+        watches.holds(
+            UInt64(bitPattern: condition.amount), hash(condition.first), fingerprint: fingerprint(condition.first))
+    }
 }

@@ -22,6 +22,7 @@ extension RespConnection {
         }
         loop.commands &+= 1
         if let own = loop.ownRanges, redirects(found, own) { return true }
+        if redirections.isLeftToLog { return performAlone(found) }
         return isInTransaction ? enqueue(found) : perform(found)
     }
 

@@ -25,10 +25,10 @@ extension RespConnection {
         case .auth: authenticate()
         case .acl: accessControlList()
         case .reset: reset()
-        case .readOnly, .readWrite:
-            route.isLocal = verb == .readOnly
-            reply("+OK\r\n" as StaticString)
-        case .asking: reply("+OK\r\n" as StaticString)
+        case .readMode: setReadMode(text(1).lowercased())
+        case .readWrite: setReadMode("linearizable")
+        // Every node calls itself a master, and cluster libraries send READONLY to masters, too. Redis ignores it there.
+        case .readOnly, .asking: reply("+OK\r\n" as StaticString)
         case .time: time()
         case .role:
             reply {
@@ -68,6 +68,12 @@ extension RespConnection {
     private func select() {
         guard let index = parseInteger(argument(1)) else { return reply(RespError.notAnInteger) }
         if index == 0 { reply("+OK\r\n" as StaticString) } else { reply(RespError.databaseIndex) }
+    }
+
+    private func setReadMode(_ mode: String) {
+        guard mode == "local" || mode == "linearizable" else { return reply(RespError.readMode) }
+        route.isLocal = mode == "local"
+        reply("+OK\r\n" as StaticString)
     }
 
     private func time() {

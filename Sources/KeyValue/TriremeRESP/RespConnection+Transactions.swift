@@ -1,5 +1,6 @@
 // Transactions. What comes between MULTI and EXEC is gathered here, and is one command of the log then: nothing comes between its parts at any
-// replica. WATCH asks the log for a fingerprint of each key, and the transaction is executed only if they are still right.
+// replica. WATCH asks the log for a stamp of each key, and the transaction is executed only if they are still right.
+import NIOCore
 import TriremeKeyValue
 
 extension RespConnection {
@@ -82,8 +83,14 @@ extension RespConnection {
             begin(.transaction, count: transaction.count)
             transaction.visit { loop.encoder.add($0) }
             let number = submitted
+            transaction.isSubmittingWatched = transaction.isWatched
+            defer { transaction.isSubmittingWatched = false }
             guard submit() else { return false }
-            if submitted != number { transaction.before = nil }
+            if submitted != number {
+                transaction.before = nil
+                if transaction.isWatched { transaction.noteWatchedExec(number) }
+                isWatching = transaction.awaitsOutcome
+            }
         }
         forgetTransaction()
         return true
@@ -93,6 +100,10 @@ extension RespConnection {
 
     func watch() -> Bool {
         guard !isInTransaction else { return refuse(RespError.watchInTransaction) }
+        guard transaction.watchedKeys + argumentCount - 1 <= KeyValueWatches.keysMaximum else {
+            transaction.isRefused = true
+            return refuse(RespError.manyWatchedKeys)
+        }
         let keys = (1..<argumentCount).map { Array(argument($0)) }
         begin(.fingerprint, count: keys.count)
         for key in 1..<argumentCount { loop.encoder.add(argument(key)) }
@@ -107,18 +118,26 @@ extension RespConnection {
         }
         return true
     }
-    /// The command with this number is over. Returns whether it was a WATCH whose fingerprints these are: then it is answered.
-    func endWatch(_ number: UInt32, _ fingerprints: UnsafeRawBufferPointer?) -> Bool {
+    /// The reply to the command with this number is the output from `start` on. If that refuses an EXEC after WATCH, it becomes an abort.
+    func endWatchedExec(_ number: UInt32, replyAt start: Int) {
+        guard transaction.endWatchedExec(number) else { return }
+        isWatching = transaction.awaitsOutcome
+        guard let abort = RespError.abortedWatch(output.readableBytesView.dropFirst(start)) else { return }
+        output.moveWriterIndex(to: output.readerIndex + start)
+        output.writeBytes(abort)
+    }
+    /// The command with this number is over. Returns whether it was a WATCH whose stamps these are: then it is answered.
+    func endWatch(_ number: UInt32, _ stamps: UnsafeRawBufferPointer?) -> Bool {
         guard let keys = transaction.endWatch(number) else { return false }
-        isWatching = transaction.isWaiting
-        guard let fingerprints else {
+        isWatching = transaction.awaitsOutcome
+        guard let stamps else {
             if !keys.isEmpty { transaction.isRefused = true }
             return false
         }
-        for (index, key) in keys.enumerated() where fingerprints.count >= (index + 1) * 8 && !transaction.isRefused {
+        for (index, key) in keys.enumerated() where stamps.count >= (index + 1) * 8 && !transaction.isRefused {
             loop.encoder.begin(.unchanged, count: 2)
             key.withUnsafeBytes { loop.encoder.add($0) }
-            loop.encoder.add(UnsafeRawBufferPointer(rebasing: fingerprints[index * 8..<index * 8 + 8]))
+            loop.encoder.add(UnsafeRawBufferPointer(rebasing: stamps[index * 8..<index * 8 + 8]))
             transaction.addWatched(loop.encoder.command)
             if transaction.encodedBytes > loop.queryBytesMaximum, !takesLarge { transaction.isRefused = true }
         }

@@ -4,6 +4,11 @@ import NIOCore
 
 /// What a connection knows of the replies that its socket does not take. Not touched while the socket takes them.
 struct RespUnread {
+    /// A full connection reads so far ahead. That lets a client finish a pipeline that is nearly written.
+    static var readAheadBytes: Int { 1 << 20 }
+    /// A client that has more to write, and reads nothing for this long, waits in its write. Libraries time out after 3 s or more.
+    fileprivate static var blockedTimeout: TimeAmount { .seconds(1) }
+
     /// There are too many: nothing more is executed until the client has read most of them.
     var isFull = false
     /// Bytes that went to the channel while its socket was full. Less what still waits there, it tells whether the client reads.
@@ -11,6 +16,7 @@ struct RespUnread {
     /// Bytes that waited there when it was last looked at: this connection's part of the loop's sum.
     var counted = 0
     var patience: Scheduled<Void>?
+    fileprivate var blockedTimer: Scheduled<Void>?
     /// Bytes of commands that have come since.
     var received: Int = 0
     /// Such a client may be blocked in writing, and read only once all its commands are taken.
@@ -64,6 +70,17 @@ extension RespConnection {
         if let channel = unread.channel, !exchange(&unread.isFull, with: true) { watchUnread(channel) }
     }
 
+    /// The connection is full, and has stopped reading. A client that waits in a write would time out, and send its pipeline again.
+    func watchBlockedWriter() {
+        guard unread.blockedTimer == nil, let channel = unread.channel else { return }
+        let taken = unread.given - buffered(channel)
+        unread.blockedTimer = loop.eventLoop.assumeIsolated().scheduleTask(in: RespUnread.blockedTimeout) {
+            self.unread.blockedTimer = nil
+            guard self.unread.isFull, self.unread.given - self.buffered(channel) == taken else { return self.resume() }
+            self.refuseRest(with: RespError.unreadReplies)
+        }
+    }
+
     /// Only replies that were not foreseen can come this far.
     @inline(__always)
     func mustDrop(replyBytes: Int) -> Bool {
@@ -114,6 +131,7 @@ extension RespConnection {
         (unread.channel, unread.received) = (nil, 0)
         unread.patience?.cancel()
         unread.patience = nil
+        unread.blockedTimer.take()?.cancel()
     }
 
     func buffered(_ channel: any Channel) -> Int {

@@ -48,7 +48,7 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
     @exclusivity(unchecked) var isInTransaction = false
     /// A command's outcome is gathered for the transaction, and not submitted or written.
     @exclusivity(unchecked) var isGathering = false
-    /// The fingerprints of a WATCH are still to come.
+    /// A WATCH is in flight, or an EXEC that follows one.
     @exclusivity(unchecked) var isWatching = false
     @exclusivity(unchecked) var transaction = RespTransaction()
     @exclusivity(unchecked) var ending: RespEnding = RespEnding()
@@ -61,6 +61,7 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
 
     @exclusivity(unchecked) private var early = RespEarlyOutcomes()
     @exclusivity(unchecked) var route = RespRoute()
+    @exclusivity(unchecked) var redirections: RespRedirections = RespRedirections()
     @exclusivity(unchecked) var sessions = RespSessions()
     @exclusivity(unchecked) var waiting = RespWaiting()
     @exclusivity(unchecked) var login: RespLogin = RespLogin()
@@ -75,9 +76,15 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
     /// Whether something has come that was not taken yet.
     var hasInput: Bool { input.readableBytes > 0 }
     /// A command has no reply yet, or a reply waits for the client to read.
-    var isBusy: Bool { owesReply || hasInput || !isWritable || context.map { buffered($0.channel) > 0 } == true }
+    var isBusy: Bool {
+        owesReply || hasInput || isFlowing || !isWritable || context.map { buffered($0.channel) > 0 } == true
+    }
+    /// The connection is about to end, and more of its client's pipeline may come.
+    var isFlowing: Bool {
+        ending.awaitsPause && (ending.isTimingPause || loop.eventLoop.now - lastRead < RespEnding.pause)
+    }
     private var owesReply: Bool { outstanding > 0 || isPaused || waiting.isUnderWay }
-    private var takesCommands: Bool { ending.takesCommands && !ending.isPassing && !waiting.isUnderWay && !isPaused }
+    private var takesCommands: Bool { ending.executesCommands && !waiting.isUnderWay && !isPaused }
     var inputBytes: Int { input.readableBytes }
     /// Whether the loop has memory for a command or a transaction that is larger than a batch.
     var takesLarge: Bool { loop.largeInput.hasRoom(for: share) }
@@ -121,7 +128,9 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
     package func channelReadComplete(context: ChannelHandlerContext) {
         isWaitingForRead = false
         lastRead = loop.eventLoop.now
+        if ending.isTimingPause { ending.cancelPause() }
         resume()
+        if outstanding &+ held.count > 1 || hasInput { ending.hasPipelined = true }
     }
 
     package func channelWritabilityChanged(context: ChannelHandlerContext) {
@@ -195,6 +204,31 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
                 }
             }
         }
+        dropInput(bytes: consumed)
+        if ending.isRefusing { countRefusals() }
+    }
+
+    /// Takes all commands from the input, and executes none.
+    private func countRefusals() {
+        var consumed = 0
+        input.withUnsafeReadableBytes { bytes in
+            while consumed < bytes.count, ending.isRefusing {
+                switch loop.parser.parse(UnsafeRawBufferPointer(rebasing: bytes[consumed...]), &skip, takesLarge: false)
+                {
+                case .command(let count), .oversize(let count):
+                    consumed += count
+                    ending.countRefusal()
+                case .nothing(let count): consumed += count
+                case .incomplete: return
+                case .failed: ending.stopTakingCommands()
+                }
+            }
+        }
+        dropInput(bytes: consumed)
+    }
+
+    @inline(__always)
+    private func dropInput(bytes consumed: Int) {
         input.moveReaderIndex(forwardBy: consumed)
         if input.readableBytes == 0 {
             input = loop.emptyBuffer
@@ -206,9 +240,9 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
     }
 
     private var hasRoom: Bool {
-        outstanding &+ held.count < loop.replyRoom.pipelineMaximum
-            && output.readableBytes &+ held.bytes < loop.configuration.outputBytesMaximum && !unread.isFull
+        outstanding &+ held.count < loop.replyRoom.pipelineMaximum && !isOutputFull && !unread.isFull
     }
+    private var isOutputFull: Bool { output.readableBytes &+ held.bytes >= loop.configuration.outputBytesMaximum }
 
     /// After a burst of input or completions: goes on where ``process()`` had to stop, writes what has gathered, then reads
     /// on or ends.
@@ -228,6 +262,7 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
                 // Its own replies come first, and then it hears of them.
                 stop = .client
             }
+            if ending.owesRefusals { writeRefusals() }
             if ending.isDue(owesReply: owesReply, isBlocked: stop != .none, hasInput: hasInput) { return end() }
             write()
             // Writing may have made the room that was missing.
@@ -238,10 +273,39 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
             loop.waitForSink(self)
             if readsAhead { read() }
         }
-        // This finds out whether it is still writing.
-        if unread.isFull, !unread.isStillWriting, inputBytes < 1 << 20, !loop.replyRoom.isScarce { read() }
+        if unread.isFull, stop != .none { readWhileFull() }
+        if ending.awaitsPause, !ending.isTimingPause, !owesReply, !hasInput, !isClosed { timePause() }
         // Input that will not run is discarded, since its client may read no reply until it has written all.
-        if stop == .none && takesCommands || !ending.takesCommands { read() }
+        if stop == .none && takesCommands || !ending.takesCommands || ending.isRefusing { read() }
+    }
+
+    /// The client leaves too many replies unread. This finds out whether it is still writing, and so unable to read.
+    private func readWhileFull() {
+        loop.largeInput.set(&share, toBytes: inputBytes &+ transaction.heldBytes)
+        if unread.isStillWriting, inputBytes >= RespUnread.readAheadBytes || !takesLarge { return watchBlockedWriter() }
+        if takesLarge { read() }
+    }
+
+    private func timePause() {
+        let timer = loop.eventLoop.assumeIsolated().scheduleTask(in: RespEnding.pause) {
+            self.ending.stopTakingCommands()
+            self.resume()
+        }
+        ending.timePause(with: timer)
+    }
+
+    /// Answers the commands that are not submitted yet with an error, up to the end of their pipeline. Then the connection ends.
+    func refuseRest(with text: StaticString) {
+        ending.refuseRest(with: text)
+        if ending.isRefusing { (stop, backoff) = (.none, RespBackoff()) }
+        resume()
+    }
+
+    private func writeRefusals() {
+        while isWritable, !isClosed, !owesReply, let text = ending.takeRefusal() {
+            output.writeStaticString(text)
+            if isOutputFull { flush() }
+        }
     }
 
     /// Refuses the commands that have come. If more of their pipeline may follow, the connection ends, so that none of it is executed.
@@ -263,7 +327,10 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
         return refuse(RespError.overloaded)
     }
 
-    private func write() {
+    /// Replies that wait for a pause leave early only to make room for a command.
+    private func write() { if !ending.awaitsPause || isOutputFull && stop != .none { flush() } }
+
+    private func flush() {
         guard output.readableBytes > 0, let context, isWritable || isPiece() else { return }
         var bytes = output
         // Before it is written: a socket that takes it at once may say so, and call here again, during the write.
@@ -303,7 +370,8 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
         (next.login, next.transaction, next.isInTransaction) = (login, transaction, isInTransaction)
         (next.input, next.output, next.skip) = (input, output, skip)
         (next.isWaitingForRead, next.isWritable) = (isWaitingForRead, isWritable)
-        next.unread.received = unread.received
+        (next.unread.received, next.ending.hasPipelined) = (unread.received, ending.hasPipelined)
+        next.redirections = redirections
         close()
         context.pipeline.syncOperations.removeHandler(context: context, promise: nil)
         if !isWritable { next.boundUnread(context.channel) }
@@ -328,6 +396,7 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
         loop.admission?.cancelCheck(id: id)
         endUnread()
         inputClosedTimeout.take()?.cancel()
+        ending.cancelPause()
         input = loop.emptyBuffer
         output = loop.emptyBuffer
         held = RespHeldReplies()
@@ -367,7 +436,9 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
         }
         // A query has to fit into a batch. A longer one goes as a command.
         let isLarge = bytes > loop.queryBytesMaximum
-        let (tag, isRead) = (nextTag, loop.encoder.operation.isRead && !isLarge && sessions.current == nil)
+        // ◆ Every replica has to learn of a WATCH.
+        let needsLog = isLarge || sessions.current != nil || loop.encoder.operation == .fingerprint
+        let (tag, isRead) = (nextTag, loop.encoder.operation.isRead && !needsLog)
         // ◆ A read of all keys would pass a write of this connection that waits for a lock.
         let isWide = loop.hasShards && !loop.encoder.operation.hasOneKey
         let way =
@@ -430,6 +501,7 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
             return held.write(after: completed, to: &output)
         }
         if outcome.reply == nil, transaction.isWatched { noteRefusal() }
+        let start = output.readableBytes
         if let text = (sessions.isEmpty ? nil : sessions.complete(number, outcome, in: loop.configuration.cluster))
             ?? error
         {
@@ -444,13 +516,14 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
             RespError.write(outcome, batchBytes: loop.queryBytesMaximum, to: &output)
             if case .unknown(.ended) = outcome { ending.stopTakingCommands() }
         }
+        if isWatching { endWatchedExec(number, replyAt: start) }
         held.write(after: completed, to: &output)
     }
     /// A reply of the front end itself, after those of the commands before it.
     func reply(_ text: StaticString) {
         if isGathering {
             gather(reply: UnsafeRawBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount))
-        } else if outstanding == 0 {
+        } else if outstanding == 0, !transaction.isSubmittingWatched {
             output.writeStaticString(text)
         } else {
             reply(text.withUTF8Buffer { Array($0) })
@@ -459,6 +532,7 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
 
     func reply(_ bytes: [UInt8]) {
         if isGathering { return bytes.withUnsafeBytes { gather(reply: $0) } }
+        let bytes = transaction.isSubmittingWatched ? RespError.abortedWatch(bytes) ?? bytes : bytes
         if outstanding == 0 {
             output.writeBytes(bytes)
             return

@@ -1,6 +1,7 @@
 // Errors that the front end answers with, in Redis's words where Redis has them.
 import NIOCore
 import TriremeCore
+import TriremeKeyValue
 import TriremeRuntime
 
 /// Errors, each a whole reply. Where Redis has the same error, these are its words, since clients compare them.
@@ -50,6 +51,8 @@ enum RespError {
     static let refused: StaticString = "-TRYAGAIN this replica takes no commands now; the command was not executed\r\n"
     static let overloaded: StaticString =
         "-TRYAGAIN the command was not executed, since this replica is overloaded and had no room for it in time: retry after a pause, or lower the load\r\n"
+    static let unreadReplies: StaticString =
+        "-TRYAGAIN the command was not executed, since too many replies of its pipeline are unread: send the rest in shorter pipelines\r\n"
     static let diskFull: StaticString =
         "-TRYAGAIN this replica's disk is full; the command was not executed: free some room there, or ask another replica\r\n"
     /// Not `TRYAGAIN`, which libraries take as leave to send the command once more.
@@ -83,6 +86,19 @@ enum RespError {
         case .unknown(.ended): output.writeStaticString(unknown)
         }
     }
+
+    /// The reply to an EXEC after WATCH, in place of an error that invites a retry. `nil` for any other reply.
+    ///
+    /// EXEC has ended the WATCH, so nothing would guard that retry. Redis answers a refused EXEC in the same way.
+    static func abortedWatch(_ reply: some Collection<UInt8>) -> [UInt8]? {
+        let codes = ["-TRYAGAIN ", "-MOVED ", "-CLUSTERDOWN ", "-LOCKED ", "-CROSSSLOT "]
+        guard codes.contains(where: { reply.starts(with: $0.utf8) }) else { return nil }
+        return Array("-EXECABORT Transaction discarded, so begin again with WATCH. The cause: ".utf8)
+            + reply.dropFirst()
+    }
+    static let manyWatchedKeys: String =
+        "-ERR a connection may watch \(KeyValueWatches.keysMaximum) keys, and this WATCH makes it more: send UNWATCH, and watch fewer keys\r\n"
+    static let readMode: StaticString = "-ERR READMODE takes LOCAL or LINEARIZABLE\r\n"
 
     static func tooManyCopies(others: Int, most: Int) -> String {
         "-ERR WAIT for \(others) other replicas was asked for; this cluster has \(most)\r\n"

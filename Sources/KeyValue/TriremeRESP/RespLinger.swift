@@ -10,9 +10,6 @@ final class RespLinger: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    /// A client that sends nothing for this long has finished its pipeline.
-    private static let quiet: TimeAmount = .milliseconds(500)
-
     private var replies: ByteBuffer?
     private let timeout: TimeAmount
     private var isInputClosed: Bool
@@ -55,7 +52,7 @@ final class RespLinger: ChannelInboundHandler {
 
     private func closeWhenQuiet(_ context: ChannelHandlerContext, by deadline: NIODeadline) {
         hasRead = false
-        timer = context.eventLoop.assumeIsolated().scheduleTask(in: Self.quiet) {
+        timer = context.eventLoop.assumeIsolated().scheduleTask(in: RespEnding.pause) {
             guard self.hasRead, context.eventLoop.now < deadline else { return context.close(promise: nil) }
             self.closeWhenQuiet(context, by: deadline)
         }

@@ -12,7 +12,7 @@ struct RespRoute {
     /// After so many reads in a row, a pipeline that never runs empty is emptied once. Otherwise one write would keep it on the log for ever.
     private static var loggedReadsMaximum: Int { 1_024 }
 
-    /// READONLY has come.
+    /// READMODE LOCAL has come.
     var isLocal = false
     /// The number of the last command that went to the log, while it has no outcome.
     private var lastLogged: UInt32?

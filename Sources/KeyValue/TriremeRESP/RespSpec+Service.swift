@@ -7,7 +7,7 @@ extension RespSpec {
         RespSpec("discard", .special(.discard), 1, "noscript fast", .none, since: "2.0.0", "", "Forgets a transaction"),
         RespSpec(
             "watch", .special(.watch), -2, "noscript fast", .all, since: "2.2.0", "key…",
-            "Has the next transaction executed only if these keys are as they are"),
+            "Has the next transaction executed only if nobody writes these keys"),
         RespSpec(
             "unwatch", .special(.unwatch), 1, "noscript fast", .none, since: "2.2.0", "",
             "Forgets the keys that are watched"),
@@ -51,8 +51,11 @@ extension RespSpec {
             "hello", .special(.hello), -1, "fast no_auth", .none, since: "6.0.0",
             "[protover] [AUTH username password] [SETNAME name]", "Chooses RESP2 or RESP3"),
         RespSpec(
+            "readmode", .special(.readMode), 2, "fast", .none, since: "1.0.0", "LOCAL|LINEARIZABLE",
+            "Chooses this connection's reads: local ones need no quorum, and may be stale"),
+        RespSpec(
             "readonly", .special(.readOnly), 1, "fast", .none, since: "3.0.0", "",
-            "Makes this connection's reads local: they may be stale"),
+            "Does nothing, since every replica is a master"),
         RespSpec(
             "readwrite", .special(.readWrite), 1, "fast", .none, since: "3.0.0", "",
             "Makes this connection's reads linearizable again"),

@@ -9,7 +9,7 @@ enum RespVerb: UInt8 {
     case expire, scan, scanFields, flush, deleteIf, eval
     case multi, exec, discard, watch, unwatch
     case ping, echo, select, command, config, info, client, hello, quit, reset, auth, acl, script, time, role
-    case readOnly, readWrite, cluster, asking
+    case readMode, readOnly, readWrite, cluster, asking
     case wait
     case openSession, runInSession, closeSession
 

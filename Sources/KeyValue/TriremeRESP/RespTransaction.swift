@@ -8,8 +8,12 @@ struct RespTransaction {
     private var ends: [Int] = []
     /// The commands among them that came from WATCH: they stand first.
     private var watched = 0
-    /// WATCHes whose fingerprints are still to come, by the number of their commands, with their keys.
+    /// WATCHes whose stamps are still to come, by the number of their commands, with their keys.
     private var pending: [(number: UInt32, keys: [[UInt8]])] = []
+    /// The numbers of the EXECs in flight that follow a WATCH.
+    private var watchedExecs: [UInt32] = []
+    /// Set while such an EXEC is being submitted, so that a refusal at that point aborts it, too.
+    var isSubmittingWatched: Bool = false
 
     /// A command was refused, so that EXEC executes none.
     var isRefused = false
@@ -23,10 +27,12 @@ struct RespTransaction {
     var queued: Int { ends.count - watched }
     /// A WATCH holds, or is on its way.
     var isWatched: Bool { watched > 0 || pending.contains { !$0.keys.isEmpty } }
+    var watchedKeys: Int { pending.reduce(watched) { $0 + $1.keys.count } }
     /// What the connection was like at MULTI. Commands that change it count only if EXEC follows.
     var before: (name: [UInt8], library: (name: String, version: String), isResp3: Bool, isLocal: Bool)?
-    /// EXEC has to wait for fingerprints.
+    /// EXEC has to wait for stamps.
     var isWaiting: Bool { !pending.isEmpty }
+    var awaitsOutcome: Bool { isWaiting || !watchedExecs.isEmpty }
 
     mutating func add(_ command: UnsafeRawBufferPointer) {
         bytes.append(contentsOf: command)
@@ -53,10 +59,18 @@ struct RespTransaction {
         add(command)
         watched += 1
     }
+    mutating func noteWatchedExec(_ number: UInt32) { watchedExecs.append(number) }
+    /// Returns whether the command is such an EXEC.
+    mutating func endWatchedExec(_ number: UInt32) -> Bool {
+        guard watchedExecs.first == number else { return false }
+        watchedExecs.removeFirst()
+        return true
+    }
     /// Everything but what is still to come: that will not be watched.
     mutating func forget() {
         let pending = pending.map { (number: $0.number, keys: [[UInt8]]()) }
+        let execs = watchedExecs
         self = RespTransaction()
-        self.pending = pending
+        (self.pending, watchedExecs) = (pending, execs)
     }
 }

@@ -32,6 +32,8 @@ package final class Participant: LockKeeper {
     private var figures: LockFigures = LockFigures()
     /// A freeze counts as a lock.
     package private(set) var oldestLockTime: UInt64?
+    /// It rises whenever ranges leave the shard or arrive, and follows from the replicated state.
+    package private(set) var epochSum: Int = 0
     private let signal: ShardSignal?
     private var toldChanges: Int?
 
@@ -51,6 +53,7 @@ package final class Participant: LockKeeper {
         signal?.hasRecords = !votes.isEmpty || !moves.isIdle
         if exchange(&toldChanges, with: moves.changes) != moves.changes {
             obstructed.setGates(of: ranges)
+            epochSum = ranges.stored.places.runs.reduce(0) { $0 + Int($1.epoch) * $1.ranges.count }
             signal?.tell(moves.view)
         }
         obstructed.removeLocks()

@@ -10,6 +10,7 @@ extension KeyValueContents {
     // MARK: In a stream
 
     private struct Rest {
+        /// A piece with deadlines, and then tokens.
         let deadlines: [UInt8]
         let sessions: KeyValueSessionList
     }
@@ -50,7 +51,7 @@ extension KeyValueContents {
     func exportRest(of stream: RangeStream) -> [UInt8] {
         let ranges = stream.request.ranges
         let rest = Rest(
-            deadlines: KeyValueOutflow.deadlines(in: ranges, of: store.pointee),
+            deadlines: KeyValueOutflow.deadlines(in: ranges, of: store.pointee) + store.pointee.watches.export(ranges),
             sessions: stream.isLean ? .init() : sessions.export(ranges, at: now))
         return rest.deadlines.isEmpty && rest.sessions.isEmpty ? [] : Self.rests.encode(rest)
     }
@@ -65,6 +66,7 @@ extension KeyValueContents {
         let inflow = KeyValueInflow(store: store, ranges: ranges)
         let rest = try? Self.rests.decode(bytes)
         _ = inflow.apply(rest?.deadlines ?? [])
+        if hasTokens { store.pointee.watches.replace(ranges, from: rest?.deadlines ?? []) }
         if !stream.isLean { sessions.insert(rest?.sessions ?? .init(), with: ranges, at: now) }
         // ◆ An earlier survey lacks the keys that have come.
         index.reset()
@@ -119,6 +121,7 @@ extension KeyValueContents {
 
     func insert(_ contents: [UInt8], of ranges: KeyRanges, sourceTime: UInt64) {
         sessions.insert(.init(), with: ranges, at: now)
+        store.pointee.watches.replace(ranges, from: [])
         guard let staged = staged(contents) else { return }
         staged.table.visitAll { record in
             // ◆ A read at the source may have found it expired.

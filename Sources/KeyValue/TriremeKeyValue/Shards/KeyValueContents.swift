@@ -33,6 +33,8 @@ struct KeyValueContents: ShardContents {
     /// Later versions vote and move alike, so shards work together during that upgrade.
     var version: Int { min(storeVersion, KeyValueShard.stepsVersion) }
 
+    var hasTokens: Bool { storeVersion >= KeyValueShard.watchesVersion }
+
     func noteIfEmptied() { if exchange(&store.pointee.wasEmptied, with: false) { participant.noteEmptied(self) } }
 
     // MARK: Transactions
@@ -56,10 +58,7 @@ struct KeyValueContents: ShardContents {
     {
         for part in commands {
             var isChanged = false
-            part.withCommand {
-                isChanged =
-                    $0.operation == .unchanged && store.pointee.fingerprint($0.first) != UInt64(bitPattern: $0.amount)
-            }
+            part.withCommand { isChanged = $0.operation == .unchanged && !store.pointee.holds($0) }
             if isChanged { throw .declined(reply: TransactionPart(index: part.index, bytes: [])) }
         }
         let fits = withUnsafePointer(to: store) {
@@ -78,6 +77,8 @@ struct KeyValueContents: ShardContents {
     }
 
     func commit(_ vote: PreparedVote, replies: [[UInt8]]) -> [TransactionPart]? {
+        // The version of the vote has no tokens, so this comes first.
+        for part in vote.commands { part.withCommand(watchIfAsked) }
         // ◆ A key that was alive at the vote has not expired for these commands.
         store.pointee.moment.begin(timestamp: vote.since, version: vote.version, limits: store.pointee.limits)
         defer { store.pointee.moment.begin(timestamp: now, version: storeVersion, limits: store.pointee.limits) }
@@ -105,6 +106,10 @@ struct KeyValueContents: ShardContents {
         "-ERR the replies of one shard exceed the limit of a reply: ask for less at a time\r\n".utf8)
     private static let longWrite: [UInt8] = Array(
         "-REPLYDROPPED the command was executed, and the replies of its shard exceed the limit of a reply\r\n".utf8)
+
+    private func watchIfAsked(_ command: KeyValueCommand) {
+        if command.operation == .fingerprint { store.pointee.watch(keysOf: command) }
+    }
 
     private func run(_ command: KeyValueCommand, _ writer: inout ReplyWriter) {
         guard command.operation != .unchanged, writer.isWanted || !command.operation.isRead else { return }
@@ -144,6 +149,7 @@ struct KeyValueContents: ShardContents {
         {
             return refusal.reply
         }
+        if isLogged { watchIfAsked(command) }
         guard audience != .nobody || !isRead else { return [] }
         // No budget of replies has counted these, and the commit may have made them long.
         let hasRoom = (audience == .session ? lateBytes.ofSessions : lateBytes.own) < Self.lateBytesMaximum

@@ -3,12 +3,17 @@ import Trireme
 
 /// Until its first transaction or move, it behaves as its store does, and writes the same snapshots.
 package struct KeyValueShard: StateMachine, ~Copyable {
-    /// It adds steps and nothing else, so a cluster without shards stays at the store's version.
+    /// It adds steps and nothing else. A cluster without shards skips this version and the next two.
     static var stepsVersion: Int { 5 }
     /// Locks have queues and readers, and stop the expiry of their own keys alone. Ranges move in streams, with their sessions.
     package static var queuesVersion: Int { 6 }
     /// A stream copies sessions before the freeze, and does not repeat a long string for each new deadline.
     package static var leanStreamsVersion: Int { 7 }
+    /// All of the above, and the store's ``KeyValueWatches``.
+    package static var watchesVersion: Int { 9 }
+    /// The version to compare with those above. Version 8 is version 4 with watches, and has no steps: it is in force while a cluster becomes
+    /// a shard, and some of its members still run a bare store ◆.
+    package static func ladderVersion(_ version: Int) -> Int { version == KeyValueWatches.firstVersion ? 4 : version }
     /// The participant's state, followed by a snapshot of the store.
     private static var snapshotFormat: UInt32 { 4 }
     private static let storedWire: Wire<Participant.Stored> = TransactionCoding.wire()
@@ -38,7 +43,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
         reads = KeyValueWaitingReads(signal?.lateReplies)
     }
 
-    package var newestVersion: Int { Self.leanStreamsVersion }
+    package var newestVersion: Int { Self.watchesVersion }
     package var digest: UInt64 {
         let own =
             queued(sessions: .init()).map(Self.queuedWire.digest) ?? participant.stored.map(Self.storedWire.digest) ?? 0
@@ -111,14 +116,14 @@ package struct KeyValueShard: StateMachine, ~Copyable {
                         continue
                     }
                     if index.isActive, !command.operation.isRead { command.visitKeys { index.note($0, in: store) } }
-                } else if batch.version >= Self.stepsVersion,
+                } else if store.version >= Self.stepsVersion,
                     let step = original.withUnsafeBytes(TransactionCoding.step),
-                    !step.needsQueues || batch.version >= Self.queuesVersion
+                    !step.needsQueues || store.version >= Self.queuesVersion
                 {
                     execute(step, at: batch.timestamp, &replies)
                     hasSteps = true
                     continue
-                } else if batch.version >= Self.queuesVersion,
+                } else if store.version >= Self.queuesVersion,
                     original.withUnsafeBytes({ execute(inSession: $0, number, of: batch, &replies) })
                 {
                     hasSessions = true
@@ -170,6 +175,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
         -> Value
     {
         let (participant, index, reads, sessions) = (participant, index, reads, sessions)
+        defer { store.epochSum = participant.epochSum }
         return withUnsafeMutablePointer(to: &store) {
             let contents = KeyValueContents(
                 now: now, storeVersion: $0.pointee.version, store: $0, index: index, participant: participant,
@@ -223,7 +229,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
         _ replies: inout ReplyWriter
     ) -> Bool {
         guard var refusal = KeyValueRefusal(command, at: participant, isLogged: true) else { return false }
-        if refusal == .locked, batch.version >= Self.queuesVersion {
+        if refusal == .locked, store.version >= Self.queuesVersion {
             let ticket = participant.enqueue(
                 bytes, locks: command.locks, session: batch.context(of: number).session,
                 wantsReply: batch.isOwn && replies.isWanted, at: batch.timestamp)
@@ -244,7 +250,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
         }
         // A read that is postponed comes again.
         guard replies.isWanted else { return true }
-        if refusal == .locked, batch.version >= Self.queuesVersion {
+        if refusal == .locked, store.version >= Self.queuesVersion {
             let ticket = participant.isStuck(query.locks, at: batch.timestamp) ? nil : reads.keep(bytes)
             refusal = ticket.map { .waiting(ticket: $0) } ?? .overdue
         }
@@ -321,6 +327,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
         }
         guard stored.sessions.isWellFormed else { throw SnapshotError.malformed("its sessions do not fit together") }
         participant.restore(stored.participant, stored.additions)
+        store.epochSum = participant.epochSum
         sessions.restore(stored.sessions)
         store.rangeSizes.hide(participant.hiddenRanges)
         reads.removeAll()

@@ -9,7 +9,7 @@ extension RespSpec {
         case .eval, .wait: .write
         // The commands of a transaction are checked as they are queued.
         case .multi, .exec, .discard, .watch, .unwatch: .read
-        case .auth, .hello, .quit, .reset, .ping, .echo, .select, .readOnly, .readWrite: .read
+        case .auth, .hello, .quit, .reset, .ping, .echo, .select, .readMode, .readOnly, .readWrite: .read
         case .command, .info, .time, .role, .cluster, .asking: .read
         default: flags.contains("admin") ? .administer : flaggedPermission
         }

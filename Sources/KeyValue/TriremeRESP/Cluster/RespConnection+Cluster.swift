@@ -12,6 +12,7 @@ extension RespConnection {
     @inline(never)
     func redirects(_ found: RespCommandTable.Found, _ own: RespOwnRanges) -> Bool {
         let places = keyPlaces(of: found, at: 0)
+        if !redirections.isEmpty, refusesOvertaking(places, own) { return true }
         var isForeign = false
         for place in places {
             let range = KeyRange.of(argument(place))
@@ -45,6 +46,32 @@ extension RespConnection {
         return true
     }
 
+    /// Refuses the rest of a pipeline from a command on that could overtake a redirected one ◆. Returns whether it has.
+    private func refusesOvertaking(_ places: some Sequence<Int>, _ own: RespOwnRanges) -> Bool {
+        guard ending.hasPipelined else { return false }
+        let overtakes = places.contains { place in
+            let range = KeyRange.of(argument(place))
+            return redirections.contains(range, at: lastRead) && (own.contains(range) || own.expects(range))
+        }
+        guard overtakes else { return false }
+        ending.refuseRest(with: RespError.arrivedInPipeline)
+        ending.countRefusal()
+        return true
+    }
+
+    private func noteRedirection(of range: Int) {
+        if exchange(&redirections.lastRead, with: lastRead) == lastRead { ending.hasPipelined = true }
+        redirections.note(range, at: loop.eventLoop.now)
+    }
+
+    /// Later commands wait for this one's reply, since that may be MOVED.
+    func performAlone(_ found: RespCommandTable.Found) -> Bool {
+        let number = submitted
+        redirections.isLeftToLog = false
+        defer { if submitted != number { route.fence = number } }
+        return perform(found)
+    }
+
     private func answersWithoutReplica(_ verb: RespVerb) -> Bool {
         func isGone(_ shard: Int) -> Bool {
             !isInTransaction && loop.configuration.node?.host.hints.wasRemoved(shard) == true
@@ -52,9 +79,9 @@ extension RespConnection {
         switch verb {
         case .closeSession where SessionID(text(1)).flatMap(shard(of:)).map(isGone) == true:
             reply("+OK\r\n" as StaticString)
-        // A SCAN that has begun ends here. A new one has to learn of the present shards.
+        // The keys of a SCAN that has begun have moved. A new one has to learn of the present shards.
         case .scan where isGone(loop.configuration.node?.shard ?? 0) && text(1) != "0":
-            reply("*2\r\n$1\r\n0\r\n*0\r\n" as StaticString)
+            reply(KeyValueError.movedDuringScan)
         case .scan where text(1) == "0" && loop.configuration.node?.host.hasLeft.load(ordering: .relaxed) == true,
             .wait, .flush, .openSession, .closeSession, .runInSession:
             return refuseWhole(Array(RespError.diverted.utf8))
@@ -76,6 +103,7 @@ extension RespConnection {
                 ranges.contains(where: { !node.ranges.contains($0) && !node.ranges.hasSeenMove(of: $0) })
             {
                 if !self.redirect(ranges, mayBeSpread: false) { self.reply(RespError.behind) }
+                self.redirections.isLeftToLog = false
             } else {
                 self.reply(RespError.behind)
             }
@@ -100,7 +128,10 @@ extension RespConnection {
             return false
         }
         // This replica may lag behind the hand-over. The log knows, and keeps a pipeline in its order ◆.
-        if other == nil, !isInTransaction, !watches, ranges.allSatisfy(node.ranges.expects) { return false }
+        if other == nil, !isInTransaction, !watches, ranges.allSatisfy(node.ranges.expects) {
+            redirections.isLeftToLog = true
+            return false
+        }
         noteRefusal()
         if let other {
             let advice =
@@ -111,6 +142,7 @@ extension RespConnection {
     }
 
     private func redirect(_ range: Int, to owner: Int, at node: RespClusterNode) -> Bool {
+        noteRedirection(of: range)
         let host = node.host
         let answer = { self.reply(node.redirection(of: range, to: owner, from: self.localAddress)) }
         guard let place = host.prober.place(ofShard: owner),
@@ -129,7 +161,9 @@ extension RespConnection {
         guard let refusal = reply.flatMap(KeyValueRefusal.init), let node = loop.configuration.node else { return nil }
         var isPipelined: Bool { outstanding > 1 || hasInput }
         switch refusal {
-        case .moved(let range, let shard): return node.redirection(of: range, to: shard, from: localAddress)
+        case .moved(let range, let shard):
+            noteRedirection(of: range)
+            return node.redirection(of: range, to: shard, from: localAddress)
         case .unnumbered: return RespError.repeatInSession
         case .split where sessions.doubtful.contains(number), .overdue where sessions.doubtful.contains(number),
             .overdue where sessions.guests[number] != nil:
@@ -339,6 +373,8 @@ extension RespError {
         "-CROSSSLOT a move has put the keys into different shards, and a session has one: give them one {tag}, or send one command for each\r\n"
     fileprivate static let behind: String =
         "-TRYAGAIN the key may have just moved here, and this replica is behind; the command was not executed\r\n"
+    fileprivate static let arrivedInPipeline: StaticString =
+        "-TRYAGAIN the command was not executed, since it might overtake one that got MOVED: send it again after that one\r\n"
     /// Not `TRYAGAIN`: a library would send the same number again, and get this stored reply for ever.
     fileprivate static let lockedInSession: String =
         "-LOCKED a transaction or a move has locked the key, and the command was not executed: send it again under a new number\r\n"

@@ -59,6 +59,7 @@ struct KeyValueInflow {
                 store.pointee.setDeadline(place, hash, entry.number)
             }
         case .hash, .field, .noField, .sessions: break
+        case .token: return false
         }
         return true
     }

@@ -17,6 +17,8 @@ struct KeyValuePiece {
         case field, noField
         /// An encoded ``KeyValueSessions/Update``, in a lean stream.
         case sessions
+        /// The hash of a watched key, and its token. These end the freeze's piece, since an earlier release stops at the first of them.
+        case token
 
         var hasNumber: Bool { self != .field && self != .noField }
     }
