@@ -120,6 +120,35 @@ struct DiskStateTests {
         }
     }
 
+    @Test(arguments: [0, 40, -1, nil] as [Int?])
+    func aBackupRepairsADamagedFileOfItsPool(flipsByte offset: Int?) async throws {
+        let cluster = try await started(members: 1)
+        let (replica, folder) = (try #require(cluster.replicas[0]), cluster.directory)
+        let pool = folder + "/pool"
+        _ = try await raise(1, at: replica)
+        try await replica.backup(to: folder + "/first", pool: pool)
+        let table = try #require(names(pool).map { "\(pool)/\($0)" }.max { size($0) < size($1) })
+        var bytes = try Data(contentsOf: URL(fileURLWithPath: table))
+        if let offset { bytes[(bytes.count + offset) % bytes.count] ^= 1 } else { bytes.append(0) }
+        try bytes.write(to: URL(fileURLWithPath: table))
+        let found = await refusal { _ = try await Replica.verifyBackup(at: folder + "/first", pool: pool) }
+        #expect(found.contains("damaged"))
+
+        _ = try await raise(1, at: replica)
+        try await replica.backup(to: folder + "/second", pool: pool)
+        #expect(names(pool).count == 4)
+        #expect(try await nextValue(after: folder + "/first", pool: pool) == 2)
+        #expect(try await nextValue(after: folder + "/second", pool: pool) == 3)
+
+        func inode() -> ino_t {
+            var facts = stat()
+            return stat(table, &facts) == 0 ? facts.st_ino : 0
+        }
+        let repaired = inode()
+        try await replica.backup(to: folder + "/third", pool: pool)
+        #expect(inode() == repaired, "a sound file was written again")
+    }
+
     @Test func laterSnapshotsDoNotOvertakeASlowBackup() async throws {
         let cluster = try await started(members: 1)
         let (replica, folder) = (try #require(cluster.replicas[0]), cluster.directory)

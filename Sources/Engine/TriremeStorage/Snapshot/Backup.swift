@@ -97,7 +97,9 @@ public enum Backup {
         _ backup: BackupPlace, copyingTo place: BackupPlace? = nil, progress: Progress
     ) throws(StorageError) -> BackupDescription {
         let reader = try BackupReader(backup)
-        let (header, writer) = (try reader.header(), try place.map(BackupWriter.init))
+        let (header, writer) = (
+            try reader.header(), try place.map { (place) throws(StorageError) in try BackupWriter(place) }
+        )
         let manifest = try copy(header, to: writer, damaged: backup.damaged, progress: progress) {
             (_, into) throws(StorageError) in
             try reader.read(into: into)

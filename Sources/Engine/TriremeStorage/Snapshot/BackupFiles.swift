@@ -38,7 +38,7 @@ struct BackupFiles {
         sourcePool = pool
     }
 
-    /// Appends the files to a backup, or adds those to its pool that are missing there. Without a writer it only checks them.
+    /// Appends the files to a backup, or adds those to its pool that are missing or damaged there. Without a writer it only checks them.
     func copy(to writer: BackupWriter?, progress: Backup.Progress) throws(StorageError) {
         let pool = writer?.place.pool
         try writer?.append(pool == nil ? Self.marks.inline : Self.marks.pooled)
@@ -49,12 +49,16 @@ struct BackupFiles {
         var done: UInt64 = 0
         for file in manifest.files {
             var target = writer
-            if let pool, let writer { target = try Self.beginPooled(file, in: pool, keys: writer.place.keys) }
+            if let pool, let writer {
+                target = try beginPooled(file, in: pool, keys: writer.place.keys, done: done, progress)
+            }
             if pool != nil, target == nil, case .disk = source {
                 done += file.length
                 continue
             }
-            try read(file, &done, progress) { (_, bytes) throws(StorageError) in try target?.append(bytes) }
+            try read(file, from: pooledSource(of: file), &done, progress) { (_, bytes) throws(StorageError) in
+                try target?.append(bytes)
+            }
             // Another backup may have added the same file meanwhile.
             do { if pool != nil { try target?.finish() } } catch {
                 guard error.sentence.cause == .fileExists else { throw error }
@@ -70,7 +74,7 @@ struct BackupFiles {
         var done: UInt64 = 0
         for file in manifest.files {
             try disk.write(disk.name(of: file), at: 0, memory.first(0))
-            try read(file, &done, progress) { (block, bytes) throws(StorageError) in
+            try read(file, from: pooledSource(of: file), &done, progress) { (block, bytes) throws(StorageError) in
                 try disk.write(disk.name(of: file), at: block.offset, bytes)
             }
             try disk.sync(disk.name(of: file))
@@ -85,18 +89,18 @@ struct BackupFiles {
         "\(pool)/\(file.storedName)" + (fingerprint.map { "-\($0)" } ?? "")
     }
 
-    /// Returns `nil` where the pool has the file. One begins with its ID, so that nobody can exchange two encrypted ones.
-    private static func beginPooled(_ file: FileManifest.File, in pool: String, keys: BackupKeys?) throws(StorageError)
-        -> BackupWriter?
-    {
-        let path = path(of: file, in: pool, fingerprint: keys?.newest.fingerprint)
-        if let bytes = try DirectoryEntries.size(of: path) {
-            // A file gets its name only when it is whole, so a short one is damaged.
-            guard bytes < UInt64(file.storedName.utf8.count) + file.length else { return nil }
-            try DirectoryEntries.removeTree(path)
-        }
+    /// Returns `nil` where the pool has the file, and all of it matches the manifest.
+    ///
+    /// A damaged file stays until its replacement is whole and durable. An ID names one content, so the older backups get a sound file too.
+    private func beginPooled(
+        _ file: FileManifest.File, in pool: String, keys: BackupKeys?, done: UInt64, _ progress: Backup.Progress
+    ) throws(StorageError) -> BackupWriter? {
+        let path = Self.path(of: file, in: pool, fingerprint: keys?.newest.fingerprint)
+        let place: BackupPlace = keys.map { .encrypted(.file(path), $0) } ?? .file(path)
+        let exists = access(path, F_OK) == 0
+        if exists, try isSound(file, in: BackupReader(place), done: done, progress) { return nil }
         let writer: BackupWriter
-        do { writer = try BackupWriter(keys.map { .encrypted(.file(path), $0) } ?? .file(path)) } catch {
+        do { writer = try BackupWriter(place, replaces: exists) } catch {
             guard error.sentence.cause == .fileExists else { throw error }
             return nil
         }
@@ -104,34 +108,52 @@ struct BackupFiles {
         return writer
     }
 
-    private func openPooled(_ file: FileManifest.File, in pool: String, of backup: BackupReader) throws(StorageError)
-        -> BackupReader
+    private func isSound(_ file: FileManifest.File, in reader: BackupReader, done: UInt64, _ progress: Backup.Progress)
+        throws(StorageError) -> Bool
     {
-        let path = Self.path(of: file, in: pool, fingerprint: backup.fingerprint)
+        var done = done
+        do {
+            try Self.readID(of: file, from: reader)
+            try read(file, from: reader, &done, progress) { (_, _) throws(StorageError) in }
+        } catch {
+            // A newer release's file is not damaged. A read that fails may be a bad sector.
+            guard error.code != .interrupted, error.code != .version else { throw error }
+            return false
+        }
+        return true
+    }
+
+    /// `nil` unless the source is a backup with a pool.
+    private func pooledSource(of file: FileManifest.File) throws(StorageError) -> BackupReader? {
+        guard case .backup(let backup) = source, let sourcePool else { return nil }
+        let path = Self.path(of: file, in: sourcePool, fingerprint: backup.fingerprint)
         guard access(path, F_OK) == 0 || errno != ENOENT else {
             throw StorageError(
                 .damaged, "\(backup.place) needs \(path), which is missing: name the pool that it was written with")
         }
         let reader = try BackupReader(backup.place.keys.map { .encrypted(.file(path), $0) } ?? .file(path))
+        try Self.readID(of: file, from: reader)
+        return reader
+    }
+
+    /// A file begins with its ID, so that nobody can exchange two encrypted ones.
+    private static func readID(of file: FileManifest.File, from reader: BackupReader) throws(StorageError) {
         try reader.beginDecrypting()
         guard try reader.read(count: file.storedName.utf8.count).elementsEqual(file.storedName.utf8) else {
             throw reader.place.damaged("it holds another file than its name says")
         }
-        return reader
     }
 
     // MARK: Reading
 
-    private func read(_ file: FileManifest.File, _ done: inout UInt64, _ progress: Backup.Progress, into sink: Sink)
-        throws(StorageError)
-    {
-        var pooled: BackupReader?
-        if case .backup(let backup) = source, let sourcePool {
-            pooled = try openPooled(file, in: sourcePool, of: backup)
-        }
+    /// - Parameter pooled: the file in a pool; `nil` reads the source itself.
+    private func read(
+        _ file: FileManifest.File, from pooled: BackupReader?, _ done: inout UInt64, _ progress: Backup.Progress,
+        into sink: Sink
+    ) throws(StorageError) {
         for index in file.checksums.indices {
             let block = manifest.block(index, of: file)
-            switch source {
+            switch pooled.map(Source.backup) ?? source {
             case .disk(let disk):
                 do { try disk.read(block, into: memory.start) } catch {
                     guard error.code == .damaged else { throw error }
@@ -140,10 +162,8 @@ struct BackupFiles {
                         "\(error), so the backup would be damaged: back up another replica. To repair this one, create the empty file \(disk.path(of: StateFolder.damagedName)), and restart it while a quorum of the others runs"
                     )
                 }
-            case .backup(let backup):
-                let (reader, bytes) = (
-                    pooled ?? backup, UnsafeMutableRawBufferPointer(rebasing: memory.pages[..<block.bytes])
-                )
+            case .backup(let reader):
+                let bytes = UnsafeMutableRawBufferPointer(rebasing: memory.pages[..<block.bytes])
                 let isWhole = try reader.read(into: bytes) == block.bytes
                 guard isWhole, block.matches(memory.start) else {
                     let what =
@@ -151,7 +171,7 @@ struct BackupFiles {
                     guard pooled != nil else { throw reader.place.damaged(what) }
                     throw StorageError(
                         .damaged,
-                        "\(reader.place) in the pool is damaged: \(what); delete it, and take a new backup of the same member"
+                        "\(reader.place) in the pool is damaged: \(what); back up the same member into this pool, which repairs the file if the member still has it"
                     )
                 }
             }

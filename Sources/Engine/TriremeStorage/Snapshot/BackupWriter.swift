@@ -6,6 +6,8 @@ package final class BackupWriter {
     private static let partialPrefix = ".trireme-partial-"
     let place: BackupPlace
     private let directory: String
+    /// Whether the file takes the place of one with its name. A reader finds one of the two at any time.
+    private let replaces: Bool
     private var descriptor: Int32 = -1
     /// The file's name meanwhile, on a file system that has no unnamed files.
     private var partial: String?
@@ -24,16 +26,19 @@ package final class BackupWriter {
         try writer.finish()
     }
 
-    init(_ place: BackupPlace) throws(StorageError) {
-        self.place = place
+    init(_ place: BackupPlace, replaces: Bool = false) throws(StorageError) {
+        (self.place, self.replaces) = (place, replaces)
         let path = place.description
         directory = path.lastIndex(of: "/").map { String(path[...$0]) } ?? "./"
         encryptor = place.keys.map(BackupEncryptor.init)
         if let given = place.stream {
             descriptor = fcntl(given, F_DUPFD_CLOEXEC, 0)
         } else {
-            try Backup.checkNew(path)
-            descriptor = trm_file_open_unnamed(directory)
+            // Only a file with a name can be renamed over another.
+            if !replaces {
+                try Backup.checkNew(path)
+                descriptor = trm_file_open_unnamed(directory)
+            }
             if descriptor < 0 { try openPartial() }
         }
         try encryptor?.header.bytes.withUnsafeBytes { bytes in
@@ -114,7 +119,7 @@ package final class BackupWriter {
             try copyToPartial()
         }
         if let name = partial {
-            let result = trm_file_rename_new(name, path)
+            let result = !replaces ? trm_file_rename_new(name, path) : rename(name, path) == 0 ? 0 : -errno
             if result == -EEXIST { try Backup.checkNew(path) }
             guard result == 0 else { throw StorageError(.io, "\(path) cannot be made (\(reason(result)))") }
             partial = nil
