@@ -10,7 +10,7 @@ BINARY := .build/release/trireme
 SEEDS ?= 200
 # Scripts with type annotations: every new one belongs here.
 TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/compare/encryption Benchmarks/compare/remote Benchmarks/compare/paired.py Benchmarks/compare/instructions Benchmarks/compare/turns Benchmarks/compare/slowed.py Benchmarks/compare/counts Benchmarks/compare/curve Benchmarks/compare/compression $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
-TYPED_PYTHON += Tests/EndToEnd/pipeline.py Tests/EndToEnd/pipeline-in-parts.py Tests/EndToEnd/redis-cluster.py Tests/EndToEnd/greedy.py Tests/EndToEnd/redis-moves.py
+TYPED_PYTHON += Tests/EndToEnd/pipeline.py Tests/EndToEnd/pipeline-in-parts.py Tests/EndToEnd/redis-cluster.py Tests/EndToEnd/greedy.py Tests/EndToEnd/redis-moves.py Tests/EndToEnd/moments.py
 TYPED_PYTHON += Examples/Consortium/demo.py Tools/unicode-tables.py Tests/links-in-docs.py Tests/capabilities.py Tests/layers.py Tests/formats.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
 TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py topology.py run namespaces.py follow.py pauses.py moves.py large_moves.py switched.py conditions.py troubles.py) Tests/EndToEnd/switch.py Tests/Chaos/shards.py Tests/Chaos/transfers.py
 TYPED_PYTHON += $(wildcard Benchmarks/peers/*.py Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py Tests/Proof/*.py Packaging/*.py)

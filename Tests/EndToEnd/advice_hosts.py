@@ -222,30 +222,34 @@ def interrupted_restore(starts_early: bool, cluster: Hosts) -> None:
 
 
 def pause_run_out(cluster: Hosts) -> None:
-    """The backup command is suspended while it waits for its pause, and goes on after a later transaction."""
+    """The backup command is suspended during its pause of transactions, and goes on after a later transaction."""
     def transacts() -> bool:
         return bool(cluster.ask(0, "MSET", "a", "1", "b", "1") == "OK")
 
-    def send(number: int, *names: int) -> None:
-        for name in names:
-            cluster.processes[name].send_signal(number)
+    def count(request: str) -> int:
+        return (cluster.folder / "0.log").read_text().count(f"asked for: {request} ")
 
-    # The command first waits for shards that may be lost. Its pause must still wait for a quorum after that, and not be refused.
-    cluster.stop(*cluster.hosts)
-    cluster.configure(refuseAfterMilliseconds=20_000)
-    cluster.start(*cluster.hosts)
+    def is_suspended_in_pause() -> bool:
+        """The pause is short, so the signal may come too late."""
+        pauses = count("pause")
+        cluster.launch(command, "backup backup --data 0")
+        process = cluster.processes[command]
+        while count("pause") == pauses and process.poll() is None:
+            time.sleep(0.001)
+        process.send_signal(signal.SIGSTOP)
+        if not transacts():
+            return True
+        process.send_signal(signal.SIGCONT)
+        cluster.processes.pop(command).wait()
+        shutil.rmtree(cluster.folder / "backup", ignore_errors=True)
+        return False
+
     eventually("a transaction commits", transacts)
     cluster.written |= {"a": b"1", "b": b"1"}
     command = 9
-    send(signal.SIGSTOP, 1, 2)
-    cluster.launch(command, "backup backup --data 0")
-    eventually("the backup begins", lambda: list(cluster.folder.glob("backup.partial-*")))
-    time.sleep(0.5)
-    send(signal.SIGSTOP, command)
-    send(signal.SIGCONT, 1, 2)
-    eventually("transactions are paused", lambda: not transacts())
+    eventually("transactions are paused", is_suspended_in_pause, 60)
     eventually("the pause runs out", transacts, 60)
-    send(signal.SIGCONT, command)
+    cluster.processes[command].send_signal(signal.SIGCONT)
     cluster.ends(command, "the copies may have half of one", "try again; no backup was written")
     assert not list(cluster.folder.glob("backup*")), "the doubtful copies were kept"
     cluster.run("backup backup --data 0")

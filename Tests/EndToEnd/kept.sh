@@ -133,7 +133,7 @@ says 'hard 1' "$TRIREME" shard remove 1 --data 0
 back_up() { rm -f "parts/shard-$1" && "$TRIREME" backup "parts/shard-$1" --shard "$1" --data 0 >/dev/null; }
 back_up 2
 refuses 'shard 0 may be older than the removal of shard 1' "$TRIREME" backup collect parts --config now.json
-again() { back_up 0 && back_up 2 && "$TRIREME" backup collect parts --config now.json; }
+again() { back_up 0 && back_up 2 && "$TRIREME" backup collect parts --config now.json --accept-skew; }
 soon 'is whole' again
 say "kept: files from before a shard's removal make no whole set, and later ones do"
 

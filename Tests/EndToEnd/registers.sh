@@ -52,7 +52,7 @@ says '^registers: 1' "$TRIREME" backup copy --data 0 --key backup.key
 mkdir parts
 says 'has the state' "$TRIREME" backup parts/shard-0 --shard 0 --data 0
 says '^registers: 1' "$TRIREME" backup parts/registers --registers --data 1
-says '^registers: 1' "$TRIREME" backup collect parts --config first.json
+says '^registers: 1' "$TRIREME" backup collect parts --config first.json --accept-skew
 says '^applied two' call 2 setting "$(token 0 setting)" two
 last=$(token 0 setting)
 says 'it has 1 registers' "$TRIREME" backup verify parts/registers

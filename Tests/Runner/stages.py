@@ -91,7 +91,7 @@ REGULAR: list[Stage] = [
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{ENGINE_PARTS}|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
     *scripts("chaos network switch daemons faults strangers sites cards closed init", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
-             "founding recover returning replacing shards moves comparing contained c-library operable container simulator consortium", "processes"),
+             "founding recover returning replacing shards moves moments comparing contained c-library operable container simulator consortium", "processes"),
     *(Stage(f"released-{part}", f"Tests/Compatibility/run {part}", Load.WAITS, ("build",), "compatibility processes") for part in ("data", "names", "c")),
     *scripts("clocks", "processes"),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),

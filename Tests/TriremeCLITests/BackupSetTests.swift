@@ -4,6 +4,7 @@ import Testing
 import Trireme
 import TriremeCommands
 import TriremeCore
+import TriremeShards
 import TriremeStorage
 
 @Suite struct BackupSetTests {
@@ -20,17 +21,19 @@ import TriremeStorage
     private func write(_ name: String, slot: UInt64) throws -> BackupSet {
         let directory = "\(here.folder)/\(name)"
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
-        let set = try BackupSet(of: here.cluster) { shard in
+        var copies: [Int: BackupDescription] = [:]
+        for shard in here.cluster.shards {
             let cluster = try here.cluster.ofShard(shard.id).clusterID
             let superblock = Superblock(
                 identity: LogIdentity(clusterLow: cluster.low, clusterHigh: cluster.high, replica: ReplicaID(0)),
                 geometry: LogGeometry(), generation: Generation(epoch: 1, counter: 1))
             let path = BackupSet.file(ofShard: shard.id, in: directory)
-            return try Backup.write(to: path, of: superblock, slot: slot, cut: Cut(epoch: 1)) {
+            copies[shard.id] = try Backup.write(to: path, of: superblock, slot: slot, cut: Cut(epoch: 1)) {
                 $0[0] = UInt8(shard.id)
                 return (1, true)
             }
         }
+        let set = try BackupSet(of: here.cluster, copies: copies)
         try set.write(to: directory)
         return set
     }

@@ -133,6 +133,7 @@ private func takeDatagrams(_ bytes: [UInt8]) {
             _ = SnapshotPull.decode(body)
             _ = CatchUpPull.decode(body, founders: members)
             _ = CatchUpPace.decode(body)
+            _ = PauseRequest.decode(body)
             core.step(.message(kind, from: from, body: body), into: &effects)
             effects.removeAll()
         }

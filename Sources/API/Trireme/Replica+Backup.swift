@@ -70,11 +70,7 @@ extension Replica {
         do {
             let place = try BackupPlace.file(path).encrypted(withKeyFile: keyFile).pooled(in: pool.map(absolute))
             let summary = BackupSummary(try await writeBackup(to: place, allowStale: allowStale))
-            let dispute = board.report.dispute
-            if let dispute {
-                host.warn("backup: \(dispute), so this backup may have the wrong side: back up the other members too")
-            }
-            return WrittenBackup(summary: summary, newClusterID: summary.drawClusterID(), dispute: dispute)
+            return WrittenBackup(summary: summary, newClusterID: summary.drawClusterID(), dispute: board.report.dispute)
         } catch {
             throw error.worded(.swift)
         }
@@ -107,33 +103,59 @@ extension Replica {
     private func writeBackup(to place: BackupPlace, allowStale: Bool) async throws(TriremeError) -> BackupDescription {
         try host.checkBackupSource(allowsOutvoted: allowStale)
         do { try Backup.checkNew(place.description) } catch { throw TriremeError(RuntimeError(error)) }
-        if !allowStale {
-            let barrier = host.beginBarrier()
-            while try !host.hasPassed(barrier) { try await pause() }
-        }
-        var image: MemorySnapshot?
-        if isDurable {
-            try await snapshot()
-            while board.report.isCopyingFeeds { try await pause() }
-            if !allowStale { try host.checkHasHeldEntries() }
-        } else {
-            let errand = try host.beginImage()
-            while try !host.hasImage(errand) { try await pause() }
-            image = errand.image
-        }
-        let cancellation = Flag()
-        let result = await withTaskCancellationHandler {
-            await awayFromTasks { [image, dataDirectory] in
-                Result { () throws(StorageError) in
-                    let goesOn: Backup.Progress = { _, _ in !cancellation.isSet }
-                    guard let image else {
-                        return try Backup.writeNewest(of: dataDirectory, to: place, progress: goesOn)
-                    }
-                    return try Backup.write(image, to: place, progress: goesOn)
-                }
+        if !allowStale { try await passBarrier() }
+        let (request, cancellation) = (try askForState(), Flag())
+        let result: Result<BackupDescription, TriremeError> = await withTaskCancellationHandler {
+            do throws(TriremeError) {
+                return .success(try await write(request, to: place, allowStale: allowStale) { !cancellation.isSet })
+            } catch {
+                return .failure(error)
             }
         } onCancel: {
             cancellation.set()
+        }
+        return try result.get()
+    }
+
+    /// Returns once this replica has executed everything that was acknowledged before.
+    package func passBarrier() async throws(TriremeError) {
+        let barrier = host.beginBarrier()
+        while try !host.hasPassed(barrier) { try await pause() }
+    }
+
+    package enum StateRequest: Sendable {
+        case snapshot(UInt64)
+        case image(ImageErrand)
+    }
+    /// Asks for a snapshot of what this replica has executed, on its disk or in its memory.
+    package func askForState() throws(TriremeError) -> StateRequest {
+        isDurable ? .snapshot(host.askForSnapshot()) : .image(try host.beginImage())
+    }
+
+    /// Waits for the snapshot, and copies it while `goesOn` returns true.
+    package func write(
+        _ request: StateRequest, to place: BackupPlace, allowStale: Bool, goesOn: @escaping @Sendable () -> Bool
+    ) async throws(TriremeError) -> BackupDescription {
+        var image: MemorySnapshot?
+        switch request {
+        case .snapshot(let number):
+            while try !host.hasSnapshot(number) || board.report.isCopyingFeeds, goesOn() { try await pause() }
+            if !allowStale { try host.checkHasHeldEntries() }
+        case .image(let errand):
+            while try !host.hasImage(errand), goesOn() { try await pause() }
+            image = errand.image
+        }
+        guard goesOn() else { throw TriremeError(.stopped, "\(.cancelled) before the replica had written its state") }
+        let result = await awayFromTasks { [image, dataDirectory] in
+            Result { () throws(StorageError) in
+                guard let image else {
+                    return try Backup.writeNewest(of: dataDirectory, to: place) { _, _ in goesOn() }
+                }
+                return try Backup.write(image, to: place) { _, _ in goesOn() }
+            }
+        }
+        if case .success = result, let dispute = board.report.dispute {
+            host.warn("backup: \(dispute), so this backup may have the wrong side: back up the other members too")
         }
         do { return try result.get() } catch { throw TriremeError(RuntimeError(error)) }
     }
@@ -275,12 +297,6 @@ extension ReplicaHost {
                 "the replica's disk has no room for a snapshot; free some (its log says how much), and try again")
         }
         return report.snapshotRequest >= request
-    }
-    /// The slot of the snapshot for a request, once its state is fixed.
-    package func begunSnapshot(_ request: UInt64) throws(TriremeError) -> UInt64? {
-        _ = try hasSnapshot(request)
-        let begun = board.report.begunSnapshot
-        return begun.request >= request ? begun.slot : nil
     }
     package func hasImage(_ errand: ImageErrand) throws(TriremeError) -> Bool {
         guard errand.image == nil, errand.isGivenUp else { return errand.image != nil }

@@ -14,6 +14,9 @@ package final class RegisterScan {
     private var newest: [RegisterName: RegisterPage.Entry] = [:]
     private var oldestEpoch: UInt64 = 0
     private var needsValues: Bool = true
+    /// After a pass of ``read(isSweep:from:)``: a hash of the epoch and of all tokens, also of tombstones. Every change raises a token, and a sweep
+    /// the epoch. So two passes with the same stamp have no change between them ◆. `nil` where a read has contradicted its listing.
+    package private(set) var stamp: UInt64? = 0
     private var calls: KeeperCalls { proposer.calls }
 
     package init(_ proposer: RegisterProposer, done: @escaping Done) { (self.proposer, self.done) = (proposer, done) }
@@ -46,8 +49,11 @@ package final class RegisterScan {
         let next = pages.compactMap(\.next).min { $0.lexicographicallyPrecedes($1) }
         let entries = pages.flatMap(\.entries).filter { next.map($0.name.lexicographicallyPrecedes) != false }
         contents.highestToken = entries.reduce(max(contents.highestToken, keepers.absentToken)) { max($0, $1.token) }
+        let listed = Dictionary(grouping: entries, by: \.name)
+        let highest = listed.compactMapValues { $0.max { $0.ballot < $1.ballot } }
+        stamp = stamp.map { highest.values.reduce($0 &+ keepers.epoch) { $0 &+ Self.hash($1) } }
         // ◆ Only a tombstone that was decided before this epoch may be left behind. Else a vote that it has beaten could return.
-        let names = Dictionary(grouping: entries, by: \.name).filter { _, votes in
+        let names = listed.filter { _, votes in
             votes.count < pages.count || votes[0].value != nil && needsValues || !needsValues && !keepers.next.isEmpty
                 || isSweep && votes[0].ballot.epoch == keepers.epoch || votes.contains { $0.ballot != votes[0].ballot }
         }.keys.sorted { $0.lexicographicallyPrecedes($1) }
@@ -63,12 +69,18 @@ package final class RegisterScan {
                 case .failure(let error): done.take()?(.failure(error))
                 case .success(let outcome):
                     contents.values[name] = outcome.register?.value
+                    let token = highest[name].flatMap { $0.value == nil ? nil : $0.token }
+                    if outcome.register?.token != token { stamp = nil }
                     contents.highestToken = max(contents.highestToken, outcome.register?.token ?? 0)
                     step()
                 }
             }
         }
         step()
+    }
+
+    private static func hash(_ entry: RegisterPage.Entry) -> UInt64 {
+        (entry.name + [0]).reduce(entry.token) { ($0 ^ $0 >> 29 ^ UInt64($1)) &* 0x9E37_79B9_7F4A_7C15 }
     }
 
     /// Takes the newest vote on each register that any of these hosts has. All of them have to answer.

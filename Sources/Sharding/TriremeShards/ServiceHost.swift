@@ -92,7 +92,8 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
 
     /// Runs `body` while no transaction is unfinished in any shard. Backups that it makes have each transaction and move wholly or not at all.
     ///
-    /// Transactions over several shards wait meanwhile. Everything else goes on.
+    /// Transactions over several shards wait meanwhile. Everything else goes on, so the backups are of different moments.
+    /// ``backup(to:keyFile:pool:)`` takes all shards at one moment.
     ///
     /// - Parameter limit: after so long the shards go on, also if this process has died.
     /// - Throws: what `body` throws; `expired` where a transaction has begun after the limit; or why a shard cannot be reached. Discard the backups then.

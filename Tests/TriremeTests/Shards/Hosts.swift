@@ -1,6 +1,7 @@
 // Hosts with shards, all in one process. They have fixed ports, so only `ShardHostTests` and the suites in it use them.
 import Foundation
 import TriremeShards
+import TriremeStorage
 
 final class Hosts {
     var configuration: Configuration
@@ -43,6 +44,17 @@ final class Hosts {
         running[id] = host.raw
         for replica in host.raw.replicas.values { replica.watch() }
         return host
+    }
+    /// As `trireme restore` does, without the registers.
+    func restore(_ id: Int, from set: String) throws {
+        try FileManager.default.createDirectory(atPath: "\(directory)/\(id)", withIntermediateDirectories: true)
+        for shard in configuration.shards.map(\.id) {
+            let file = BackupPlace.file("\(set)/shard-\(shard)")
+            _ = try ReplicaHost.restore(
+                configuration.ofShard(shard), replica: id, dataDirectory: "\(directory)/\(id)/shard-\(shard)",
+                from: file, checksum: Backup.check(file) { _, _ in true }.checksum
+            ) { _, _ in true }
+        }
     }
     func startAll() async throws -> [ShardHost] {
         for id in configuration.members.indices { try await start(id, format: true) }

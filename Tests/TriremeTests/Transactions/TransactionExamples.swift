@@ -32,11 +32,7 @@ enum TransactionExamples {
     }
 
     static func backUp(_ host: ServiceHost<Bank>, to directory: String) async throws {
-        try await host.pausingTransactions(atMost: .seconds(60)) {
-            for (shard, replica) in host.raw.replicas {
-                try await replica.backup(to: "\(directory)/shard-\(shard)")
-            }
-        }
+        try await host.backup(to: directory)
     }
 }
 

@@ -2,7 +2,6 @@
 import Foundation
 import Testing
 import TriremeShards
-import TriremeStorage
 
 extension ServiceHost<Vault> {
     fileprivate func account(in shard: Int, _ place: Int = 0) -> Int {
@@ -85,19 +84,10 @@ extension ShardHostTests {
                 }
             }
             #expect(lapse?.message.contains("discard them") == true)
-            for shard in 0..<2 { unlink("\(old.directory)/shard-\(shard)") }
-            try await TransactionExamples.backUp(host, to: old.directory)
+            try await TransactionExamples.backUp(host, to: old.directory + "/set")
             load.cancel()
             host.stop()
-            try FileManager.default.createDirectory(atPath: "\(new.directory)/0", withIntermediateDirectories: true)
-            for shard in 0..<2 {
-                // As `trireme restore` does.
-                let file = BackupPlace.file("\(old.directory)/shard-\(shard)")
-                _ = try ReplicaHost.restore(
-                    new.configuration.ofShard(shard), replica: 0, dataDirectory: "\(new.directory)/0/shard-\(shard)",
-                    from: file, checksum: Backup.check(file) { _, _ in true }.checksum
-                ) { _, _ in true }
-            }
+            try new.restore(0, from: old.directory + "/set")
             let restored = try await new.start(0, service: TransactionExamples.Bank())
             let moved = try await restored.query(8)
             #expect(try await restored.query(7) == 30_000_000 - moved && moved > 0)

@@ -26,6 +26,7 @@ package final class ReplicaControl: @unchecked Sendable {
     private var lastSnapshotRequest: UInt64 = 0
     private var barriers = Tickets<(errand: BarrierErrand, since: ContinuousClock.Instant)>()
     private var images = Tickets<ImageErrand>()
+    private var moments: MomentRequests = MomentRequests()
     private var trials: Tickets<BackupTrial> = Tickets()
     private var lastTrial: BackupTrial?
 
@@ -124,13 +125,10 @@ package final class ReplicaControl: @unchecked Sendable {
             throw ControlError("this replica is not ready, since \(report.reason); back up another member")
         case "snapshot":
             try host.checkBackupSource(allowsOutvoted: true)
-            return configuration.durability == .disk
-                ? askForSnapshot(at: host) : "image " + images.add(try host.beginImage())
+            return try askForSnapshot(at: host)
         case "snapshot-taken" where words.count == 2:
             return yes(try host.hasSnapshot(snapshotRequest(words[1])) && !report.isCopyingFeeds)
         case "snapshot-taken" where words.count == 3: return yes(try host.hasImage(images.find(words[2])))
-        case "snapshot-begun" where words.count == 2:
-            return try host.begunSnapshot(snapshotRequest(words[1])).map(String.init) ?? "no"
         case "image-bytes" where words.count == 2: return yes(try images.find(words[1]).image != nil)
         case "snapshot-bytes" where words.count == 1:
             try host.checkBackupSource(allowsOutvoted: true)
@@ -177,7 +175,10 @@ package final class ReplicaControl: @unchecked Sendable {
             return try Self.member(at: words[1], of: host).map(String.init) ?? "-"
         case "changes": return report.ids.map { place(of: $0, report) }.joined(separator: "\t")
         case "hand-over": return "\(try handOver(to: words.count > 1 ? Int(words[1]) : nil, at: host))"
-        default: break
+        default:
+            if let answer = try moments.answer(words, at: host, askForSnapshot: { try askForSnapshot(at: host) }) {
+                return answer
+            }
         }
         throw ControlError(Cause.requestUnknown.refusal(after: "\"\(words.joined(separator: " "))\" "))
     }
@@ -203,7 +204,8 @@ package final class ReplicaControl: @unchecked Sendable {
         return trials.add(trial)
     }
 
-    private func askForSnapshot(at host: ReplicaHost) -> String {
+    private func askForSnapshot(at host: ReplicaHost) throws -> String {
+        guard configuration.durability == .disk else { return "image " + images.add(try host.beginImage()) }
         lastSnapshotRequest = host.askForSnapshot()
         return "\(lastSnapshotRequest)"
     }
@@ -299,12 +301,12 @@ package final class ReplicaControl: @unchecked Sendable {
 
 extension ReplicaControl: Control {
     /// A command asks these many times while it waits, and they change nothing.
-    private static let questions: Set<String> = [
-        "plan", "changed", "resynced", "barrier", "barrier-passed", "snapshot-begun", "snapshot-taken",
-    ]
+    private static let questions: Set<String> = MomentRequests.steps.union([
+        "plan", "changed", "resynced", "barrier", "barrier-passed", "snapshot-taken",
+    ])
     /// These need no administrator.
     package static let reads: [Substring] = ["survival", "changes", "ok-to-stop", "file", "number", "dispute"]
-    private static let stepsOfBackup: Set<String> = ["snapshot", "snapshot-bytes", "image-bytes"]
+    private static let stepsOfBackup: Set<String> = ["moment", "snapshot", "snapshot-bytes", "image-bytes"]
 
     package func onlyReads(_ request: String) -> Bool {
         Self.reads.contains(request.split(separator: " ").first ?? "")

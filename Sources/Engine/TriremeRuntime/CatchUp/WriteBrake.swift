@@ -1,5 +1,5 @@
-// Spaces this replica's batches as donors ask, so that their logs last until a member has caught up (PROTOCOL §8). Pure: time is a value, in
-// nanoseconds.
+// Spaces this replica's batches as donors ask, so that their logs last until a member has caught up, and holds them back for a backup of all shards
+// (PROTOCOL §8). Pure: time is a value, in nanoseconds.
 import TriremeCore
 
 /// Commands that come meanwhile share the next batch. So small commands wait longer, and keep their rate.
@@ -17,10 +17,18 @@ package struct WriteBrake {
     package private(set) var pressed: MemberSet = MemberSet()
     /// Those of them for which this replica slows its writes.
     package private(set) var awaited: MemberSet = MemberSet()
-    /// When the next batch may be sealed; 0 without a pace.
+    /// When the next batch may be sealed; 0 before the first pace or pause.
     package private(set) var opensAt: UInt64 = 0
+    private(set) var pause: WritePause
 
-    package init() {}
+    package init(refuseAfterNanoseconds: UInt64 = 0) {
+        pause = WritePause(refuseAfterNanoseconds: refuseAfterNanoseconds)
+    }
+
+    package mutating func take(_ request: PauseRequest, now: UInt64) {
+        pause.hold(nanoseconds: UInt64(request.milliseconds) * 1_000_000, now: now)
+        expire(now: now)
+    }
 
     package mutating func take(_ pace: CatchUpPace, now: UInt64) {
         paces[pace.member.index] = (pace.gapNanoseconds, now + Self.validNanoseconds)
@@ -38,12 +46,12 @@ package struct WriteBrake {
                 awaited.insert(member)
             }
         }
-        opensAt = gap > 0 ? sealedAt + gap : 0
+        opensAt = max(gap > 0 ? sealedAt + gap : 0, pause.endsAt)
     }
 
     package mutating func noteSealed(now: UInt64) {
         guard gap > 0 else { return }
         sealedAt = max(min(opensAt, now), now - min(now, Self.burstNanoseconds))
-        opensAt = sealedAt + gap
+        opensAt = max(sealedAt + gap, pause.endsAt)
     }
 }

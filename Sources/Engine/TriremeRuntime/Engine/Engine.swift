@@ -55,7 +55,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     var retention: LogRetention
     var transfer: SnapshotTransfer
     var bypass: ReplayBypass
-    var brake: WriteBrake = WriteBrake()
+    var brake: WriteBrake
 
     /// Opens an engine: reads its log, and restores the state machine from the snapshot. Nothing is sent before ``start()``.
     ///
@@ -139,6 +139,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         batches = BatchCache(settings, store: recovered.store, pool: pool)
         retention = recovered.retention
         repair = BatchRepair(settings)
+        brake = WriteBrake(refuseAfterNanoseconds: settings.refuseAfterNanoseconds)
         ring = Ring(settings)
         compressor = BatchCompressor(settings.compression)
         expander = BatchExpander(knows: settings.core.knows)
@@ -263,7 +264,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
                 guard let pull = CatchUpPull.decode(body, founders: settings.core.members) else { return }
                 rounds.isWanted = true
                 transfer.donor.take(pull, from: from, core: core, packets: network.packets, now: now, tally: &tally)
-            case .catchUpPace: if let pace = CatchUpPace.decode(body) { brake.take(pace, now: now) }
+            case .catchUpPace:
+                if let pace = CatchUpPace.decode(body) { brake.take(pace, now: now) }
+                if let request = PauseRequest.decode(body) { brake.take(request, now: now) }
             case .feedPull, .feedPiece:
                 rounds.isWanted = true
                 feeds.keeper?.take(kind, body, from: from, now: now)

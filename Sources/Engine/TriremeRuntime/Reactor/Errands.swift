@@ -196,6 +196,7 @@ struct Errands {
     var unresolved: [ReplicaID?: MemberErrand] = [:]
     var barriers: [BarrierErrand] = []
     var images: [ImageErrand] = []
+    var moments: [MomentErrand] = []
 
     mutating func dropFinished() {
         if let ended = change, let outcome = ended.outcome {
@@ -204,5 +205,6 @@ struct Errands {
         }
         barriers.removeAll { $0.outcome != nil }
         images.removeAll { $0.image != nil || $0.isGivenUp }
+        moments.removeAll(where: \.hasEnded)
     }
 }

@@ -180,6 +180,10 @@ public final class Reactor: @unchecked Sendable {
         errands.withLock { $0.images.append(errand) }
         rouse()
     }
+    package func begin(_ errand: MomentErrand) {
+        errands.withLock { $0.moments.append(errand) }
+        rouse()
+    }
 
     // MARK: The thread
 

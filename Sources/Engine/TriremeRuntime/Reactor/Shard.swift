@@ -194,7 +194,7 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
             errands.dropFinished()
             return errands
         }
-        if open.change != nil || !open.barriers.isEmpty || !open.images.isEmpty {
+        if open.change != nil || !open.barriers.isEmpty || !open.images.isEmpty || !open.moments.isEmpty {
             engine.core.note(.hasWork)
             engine.rounds.isWanted = true
         }
@@ -202,6 +202,8 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         for barrier in open.barriers {
             barrier.pursue(engine.core, fetchedBytes: reporter.report.progressBytes, now: now)
         }
+        engine.snapshots.postpone(!open.moments.isEmpty)
+        for moment in open.moments where moment.pursue(&engine, now: now) { lookAt = now + Rounds.everyNanoseconds }
         for errand in open.images {
             errand.note(
                 isWriting: engine.snapshots.inFlight != nil, failures: engine.snapshots.failures.report, now: now)

@@ -163,8 +163,6 @@ public struct ReplicaReport: Sendable, Equatable {
     public var snapshotBytes: UInt64 = 0
     /// The last request for a snapshot whose state is durable (``ShardRequests/askForSnapshot()``).
     public var snapshotRequest: UInt64 = 0
-    /// The last request whose snapshot has begun or is durable, and that snapshot's slot. Not in the counters.
-    public var begunSnapshot: BegunSnapshot = BegunSnapshot()
     /// The disk has no room for the next one.
     public var isSnapshotRefused = false
     /// The state machine's snapshots that threw. Not in the counters.
@@ -366,13 +364,5 @@ public enum Readiness: UInt64, Sendable, CaseIterable {
             "its directory was copied or moved, so it asks every voter whether the copy is old; its log says who is silent"
         case .readmitting: "it has lost its votes, and waits for the other members to readmit it"
         }
-    }
-}
-
-extension ReplicaReport {
-    /// A snapshot whose state is fixed.
-    public struct BegunSnapshot: Sendable, Equatable {
-        public var request: UInt64 = 0
-        public var slot: UInt64 = 0
     }
 }

@@ -75,6 +75,7 @@ package struct SnapshotTaker {
         failures.note(request: request)
         trigger.ask(request: request, slot: slot, core: core)
     }
+    mutating func postpone(_ isPostponed: Bool) { trigger.isPostponed = isPostponed }
     mutating func wantForOthers() { (isWanted, isForOthers) = (true, true) }
     mutating func keepInMemory(now: UInt64) { keptUntil = now + Self.retryNanoseconds }
     mutating func wantForDamage() { trigger.wantForDamage() }
@@ -86,13 +87,7 @@ package struct SnapshotTaker {
     }
 
     func fill(_ report: inout ReplicaReport, core: borrowing ReplicaCore) {
-        let asked = trigger.asked
-        if !trigger.isAskedFor(core) {
-            report.snapshotRequest = asked.request
-            report.begunSnapshot = .init(request: asked.request, slot: core.snapshot.slot)
-        } else if let slot = inFlight?.slot, slot >= asked.slot {
-            report.begunSnapshot = .init(request: asked.request, slot: slot)
-        }
+        if !trigger.isAskedFor(core) { report.snapshotRequest = trigger.asked.request }
         report.snapshotFailures = failures.report
         report.isSnapshotRefused = space.isRefused
     }

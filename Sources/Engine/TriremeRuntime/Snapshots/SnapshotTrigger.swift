@@ -33,6 +33,8 @@ package struct SnapshotTrigger {
     private(set) var isWantedByDamage: Bool = false
     /// Somebody wants the state of this slot, or a later one, on the disk; and the number of that request.
     private(set) var asked: (slot: UInt64, request: UInt64) = (0, 0)
+    /// A backup of all shards is about to ask for a snapshot, or has yet to copy it. Others wait as long as they may.
+    var isPostponed: Bool = false
 
     init(_ settings: EngineSettings) { snapshotBytes = settings.snapshotBytes }
 
@@ -60,7 +62,7 @@ package struct SnapshotTrigger {
     ) -> Bool {
         if demand.logRunsShort || demand.coversDamage || isDamaged || isWantedByDamage { return true }
         // While somebody fetches the former, the next one waits as long as it may.
-        let isServing = demand.isServingFormer
+        let isServing = demand.isServingFormer || isPostponed && asked.slot <= core.snapshot.slot
         let eighths: UInt64 = isServing || waits ? Self.latestEighths : 4
         if asked.slot > core.snapshot.slot, !isServing { return true }
         // This load would fill the log before the next one is durable, if that were not begun now.

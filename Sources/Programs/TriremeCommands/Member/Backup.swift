@@ -17,14 +17,15 @@ struct BackupCommand: ParsableCommand {
         commandName: "backup", abstract: "Write one consistent state of a running cluster to a file.",
         usage:
             "trireme backup <file> (--data <dir> | --at <host:port> --user <name>) [--shard <n>] [--allow-stale] [--key <file>] [--pool <dir>]\n"
-            + "trireme backup verify <file> [--data <dir>] [--key <file>] [--pool <dir>]\ntrireme backup collect <dir> --config <file> [--key <file>]",
+            + "trireme backup verify <file> [--data <dir>] [--key <file>] [--pool <dir>]\ntrireme backup collect <dir> --config <file> --accept-skew [--key <file>]",
         discussion: """
             Asks a running replica for a snapshot, and copies it with its checksums. It holds every command that was acknowledged before. The \
             cluster goes on meanwhile. trireme restore founds a new cluster with the file, and trireme backup verify checks it: \
             its checksums, and with --data also that the typed service which runs there can load it.
 
-            Of a cluster with shards it makes a directory with all of them, or with --shard the file of one. Shards on other hosts come \
-            through their admin addresses, with --user. trireme backup collect makes such a directory of files named shard-0, shard-1, ….
+            Of a cluster with shards it makes a directory with all of them, as they were at one moment: writes wait briefly for that. Shards on \
+            other hosts come through their admin addresses, with --user. With --shard it makes the file of one shard. trireme backup collect \
+            makes a directory of such files, named shard-0, shard-1, …, which are of different moments.
             """)
 
     @Argument(help: ArgumentHelp("The file to make, or to verify; - is standard output or input.", valueName: "file"))
@@ -112,11 +113,17 @@ struct BackupCommand: ParsableCommand {
             throw CLIError("the cluster file has no shards, so one file is its whole backup: restore that")
         }
         let registers = try RegisterBackup(in: words[1], keyFile: key).read()
-        let set = try BackupSet(of: cluster, registers: registers?.checksum) {
-            try BackupSet.check(shard: $0.id, in: words[1], key: key, pool: pool)
+        let copies = try cluster.shards.reduce(into: [Int: BackupDescription]()) {
+            $0[$1.id] = try BackupSet.check(shard: $1.id, in: words[1], key: key, pool: pool)
         }
+        let set = try BackupSet(of: cluster, copies: copies, registers: registers?.checksum)
         _ = try set.readRegisters(in: words[1], key: key)
         let fault = try prove(set)
+        if let warning = set.skewWarning, try !loss.accepted.skew {
+            throw CLIError(
+                "\(warning): back up all shards in one run; or add --accept-skew if nobody wrote meanwhile, or if you accept that"
+            )
+        }
         try set.write(to: words[1])
         describe(set, fault: fault)
         Terminal.say(
@@ -139,6 +146,7 @@ struct BackupCommand: ParsableCommand {
         )
         let rows = set.shards.map { ["\($0.shard)", "\($0.slot)", utcText(microseconds: $0.timestamp)] }
         Format.table([["shard", "slot", "time"]] + rows).forEach(Terminal.say)
+        Terminal.say(set.skewWarning ?? "the files are of one moment")
     }
 
     /// Has the program that runs in `data` restore the files into its memory.

@@ -128,7 +128,7 @@ struct RecoverCommand: ParsableCommand {
 
                 mkdir set && mv \(Self.quoted(file)) \(BackupSet.file(ofShard: shard, in: "set"))
                 trireme backup set/shard-N --shard N --data DIR    # for every other shard, on one of its hosts
-                trireme backup collect set --config \(Self.quoted(config))
+                trireme backup collect set --config \(Self.quoted(config)) --accept-skew
 
             Then run trireme restore with that directory for every host of the new cluster.
             """)

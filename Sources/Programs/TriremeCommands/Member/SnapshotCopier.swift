@@ -12,34 +12,13 @@ struct SnapshotCopier {
     /// Takes what the replica has, without asking the others.
     let allowsStale: Bool
 
+    /// Copies a snapshot with all that is acknowledged.
     func copy(from replica: any ReplicaLink, to place: BackupPlace) throws -> BackupDescription {
-        try copy(try request(at: replica), from: replica, to: place)
-    }
-
-    /// Asks for a snapshot with all that is acknowledged. Returns its ticket.
-    func request(at replica: any ReplicaLink) throws -> String {
         try checkIsCurrent(replica)
-        return try replica.ask("snapshot")
+        return try copy(try replica.ask("snapshot"), from: replica, to: place)
     }
 
-    /// Returns once later commands cannot change the snapshot.
-    ///
-    /// - Returns: the highest slot that the copy may have; `nil` where the replica runs an earlier release, which cannot tell.
-    func awaitBegin(of request: String, at replica: any ReplicaLink) throws -> UInt64? {
-        guard !request.hasPrefix("image ") else {
-            _ = try wait(for: "snapshot-taken \(request)", at: replica, "waiting for the replica's snapshot")
-            return .max
-        }
-        do {
-            return UInt64(
-                try wait(for: "snapshot-begun \(request)", at: replica, "waiting for the replica to begin its snapshot")
-            )
-        } catch {
-            guard error.isCaused(by: .requestUnknown) else { throw error }
-            return nil
-        }
-    }
-
+    /// - Parameter request: the snapshot's ticket.
     func copy(_ request: String, from replica: any ReplicaLink, to place: BackupPlace) throws -> BackupDescription {
         _ = try wait(for: "snapshot-taken \(request)", at: replica, "waiting for the replica's snapshot")
         // The replica may have found meanwhile that it lacks held events.
@@ -69,7 +48,7 @@ struct SnapshotCopier {
             usleep(10_000)
         }
     }
-    private func checkIsCurrent(_ replica: any ReplicaLink) throws {
+    func checkIsCurrent(_ replica: any ReplicaLink) throws {
         guard !allowsStale, let barrier = try beginBarrier(replica) else { return }
         _ = try wait(
             for: "barrier-passed \(barrier)", at: replica, "waiting for a quorum, and for the replica to catch up")

@@ -31,8 +31,6 @@ final class BackupPause: @unchecked Sendable {
         prolongLater()
     }
 
-    var isHolding: Bool { queue.sync { isHeld } }
-
     private func prolongLater() {
         queue.asyncAfter(deadline: .now() + .seconds(Int(RangeControl.pauseLimit.components.seconds) / 5)) { [self] in
             guard isHeld else { return }

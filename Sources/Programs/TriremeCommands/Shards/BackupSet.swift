@@ -1,4 +1,4 @@
-// The backups of all shards of a cluster: a directory with one file for each shard, and the list set.json, which is written last.
+// Reads and checks the backup of all shards of a cluster, for `trireme backup verify`, `collect` and `trireme restore`.
 import CTrireme
 import FoundationEssentials
 import Glibc
@@ -8,67 +8,11 @@ import TriremeShards
 import TriremeStorage
 import TriremeTerminal
 
-package struct BackupSet: Codable, Sendable {
-    package struct Part: Codable, Sendable {
-        package let shard: Int
-        package let ranges: [ClosedRange<Int>]
-        package let slot: UInt64
-        /// The shard's time at that slot, in microseconds since 1970.
-        package let timestamp: UInt64
-        package let checksum: UInt32
-    }
-
-    private static let plainFormat: String = "trireme-backup-set/1"
-    /// A release without registers refuses such a set, and does not silently leave them out.
-    private static let registersFormat: String = "trireme-backup-set/2"
-
-    private let format: String
-    package let clusterID: String
-    package let shards: [Part]
-    /// As the cluster file has them. A release without removals finds that the shards lack ranges, and refuses the set.
-    private let removedShards: [String]?
-    /// The checksum of the file `registers`; `nil` where the cluster has never used any.
-    private let registers: UInt32?
-    var removed: [RemovedShard] { removedShards?.compactMap(RemovedShard.init) ?? [] }
-
-    package static func file(ofShard shard: Int, in directory: String) -> String {
-        "\(directory)/\(ShardDisks.name(shard))"
-    }
-    private static func list(in directory: String) -> String { directory + "/set.json" }
-
+extension BackupSet {
     static func isDirectory(_ path: String) -> Bool {
         var facts = stat()
         return path != "-" && stat(path, &facts) == 0 && facts.st_mode & S_IFMT == S_IFDIR
     }
-
-    // MARK: Writing
-
-    /// - Parameter backup: describes the file of a shard.
-    package init(
-        of cluster: Configuration, registers: UInt32? = nil, backup: (Configuration.Shard) throws -> BackupDescription
-    ) throws {
-        (format, self.registers) = (registers == nil ? Self.plainFormat : Self.registersFormat, registers)
-        clusterID = "\(cluster.clusterID)"
-        removedShards = cluster.removedShards.isEmpty ? nil : cluster.removedShards.map(\.description)
-        shards = try cluster.shards.map { shard in
-            let found = try backup(shard)
-            try Self.checkOwner(found, is: shard, of: cluster.clusterID)
-            return Part(
-                shard: shard.id, ranges: shard.ranges, slot: found.slot, timestamp: found.timestamp,
-                checksum: found.checksum)
-        }
-    }
-
-    package func write(to directory: String) throws {
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = [.prettyPrinted, .sortedKeys, .withoutEscapingSlashes]
-        let path = Self.list(in: directory)
-        try Backup.checkNew(path)
-        guard SmallFile(path: path).write(Array(try encoder.encode(self)) + [10]), trm_directory_sync(directory) == 0
-        else { throw CLIError("\(path) cannot be written (\(String(cString: strerror(errno))))") }
-    }
-
-    // MARK: Reading
 
     /// Reads the list, and refuses one that lacks a shard.
     package init(in directory: String) throws {
@@ -171,6 +115,12 @@ package struct BackupSet: Codable, Sendable {
         }
     }
 
+    /// What a reader has to know of a set that is not of one moment.
+    var skewWarning: String? {
+        guard isOneMoment != true, shards.count > 1 || registers != nil else { return nil }
+        return "the files may be of different moments, so this backup may have a write and lack an earlier one"
+    }
+
     package func drawClusterID() -> String { LogIdentity.drawCluster(backupChecksum: checksum) }
 
     private var cluster: ClusterID { ClusterID(clusterID) ?? ClusterID(high: 0, low: 0) }
@@ -181,15 +131,5 @@ package struct BackupSet: Codable, Sendable {
             shards.flatMap { [UInt64($0.shard), $0.slot, UInt64($0.checksum)].map(\.littleEndian) }
             + (registers.map { [UInt64($0).littleEndian] } ?? [])
         return words.withUnsafeBytes { trm_crc32c(0, $0.baseAddress!, $0.count) }
-    }
-
-    /// A shard's ID covers its number and its ranges.
-    private static func checkOwner(_ found: BackupDescription, is shard: Configuration.Shard, of cluster: ClusterID)
-        throws
-    {
-        guard found.owner.cluster != "\(shard.clusterID(in: cluster))" else { return }
-        throw CLIError(
-            "the file \(ShardDisks.name(shard.id)) is not a backup of shard \(shard.id) of the cluster \(cluster) with these ranges: use the "
-                + "files of one cluster, each under its shard's name")
     }
 }

@@ -17,8 +17,22 @@ struct RegisterCopier {
             guard error.isCaused(by: .shardNotNamed) else { throw CLIError("the registers cannot be read: \(error)") }
             return nil
         }
-        guard answer != "none" else { return nil }
-        guard let contents = Hexadecimal.bytes(answer).flatMap(RegisterContents.init(bytes:)) else {
+        return try Self.contents(answer[...])
+    }
+
+    /// - Parameter request: pauses or resumes the changes, and reads all registers.
+    func reading(_ request: String) throws -> RegisterReading {
+        let words: [Substring]
+        do { words = try host.ask(request).split(separator: " ") } catch {
+            guard error.isCaused(by: .shardNotNamed) else { throw CLIError("the registers cannot be read: \(error)") }
+            throw LinkedCluster.EarlierRelease()
+        }
+        return RegisterReading(contents: try Self.contents(words.first ?? ""), stamp: words.last.flatMap { UInt64($0) })
+    }
+
+    private static func contents(_ word: Substring) throws -> RegisterContents? {
+        guard word != "none" else { return nil }
+        guard let contents = Hexadecimal.bytes(String(word)).flatMap(RegisterContents.init(bytes:)) else {
             throw CLIError("the host's registers do not decode: use the program that the host runs")
         }
         return contents

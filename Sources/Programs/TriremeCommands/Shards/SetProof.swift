@@ -1,6 +1,7 @@
 // Refuses backups of shards that do not fit together, unless the operator accepts that.
 import ArgumentParser
 import Trireme
+import TriremeShards
 import TriremeStorage
 import TriremeTerminal
 
@@ -12,20 +13,28 @@ struct AcceptedLossOptions: ParsableArguments {
     var acceptLoss: String?
     @Flag(help: "Take the files of all shards although some have transactions that others lack.")
     var acceptTorn = false
+    @Flag(
+        help:
+            "Take the files of all shards although they are of different moments, and a write may lack an earlier one.")
+    var acceptSkew = false
 
     var accepted: AcceptedLoss {
-        get throws { AcceptedLoss(ranges: try KeyRanges(words: acceptLoss ?? "none"), transactions: acceptTorn) }
+        get throws {
+            AcceptedLoss(ranges: try KeyRanges(words: acceptLoss ?? "none"), transactions: acceptTorn, skew: acceptSkew)
+        }
     }
 }
 
 package struct AcceptedLoss: Sendable {
     let ranges: KeyRanges
     let transactions: Bool
+    /// Files of different moments. Files that contradict each other are such files too.
+    let skew: Bool
 
     static let everything: AcceptedLoss = AcceptedLoss(ranges: KeyRanges(0..<KeyRange.count), transactions: true)
 
-    package init(ranges: KeyRanges = KeyRanges([]), transactions: Bool = false) {
-        (self.ranges, self.transactions) = (ranges, transactions)
+    package init(ranges: KeyRanges = KeyRanges([]), transactions: Bool = false, skew: Bool = false) {
+        (self.ranges, self.transactions, self.skew) = (ranges, transactions, skew || transactions || !ranges.isEmpty)
     }
 }
 

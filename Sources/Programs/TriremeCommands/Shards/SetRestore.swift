@@ -38,6 +38,7 @@ package struct SetRestore {
         try parts.forEach(checkIsNew)
         try set.verify(in: directory, key: key, pool: pool)
         try SetProof(set, in: directory, key: key).check(accepting: loss)
+        if let warning = set.skewWarning { Terminal.complain("trireme restore: \(warning)") }
         guard mkdir(data, 0o700) == 0 || errno == EEXIST else {
             throw CLIError("\(data) cannot be made (\(String(cString: strerror(errno))))")
         }

@@ -2,12 +2,11 @@
 import Dispatch
 import Synchronization
 import Trireme
+import TriremeShards
 import TriremeTerminal
 
 /// Its work on a shard runs on a thread of its own, with a link of its own.
 final class ShardSources: @unchecked Sendable {
-    private static let shardsAtOnce: Int = 16
-
     private let file: Configuration
     private let asked: (id: Int, link: any ReplicaLink)
     private let credentials: RemoteCredentials
@@ -16,6 +15,8 @@ final class ShardSources: @unchecked Sendable {
     private var earlier: RemoteReplica?
     /// Hosts that have failed to give a shard. They are asked last, since each may cost a timeout.
     private let failed: Mutex<Set<Int>> = Mutex([])
+    /// By shard, the host at which the last work has succeeded.
+    private let chosen: Mutex<[Int: Int]> = Mutex([:])
 
     /// It refuses a cluster with shards that it cannot reach, and asks for the user's secret where it needs one.
     ///
@@ -28,7 +29,7 @@ final class ShardSources: @unchecked Sendable {
             guard let other = hosts(of: shard).first else {
                 throw CLIError(
                     "host \(asked.id) does not run shard \(shard.id), and another host gives a backup only with tls and usersFile in the cluster file: "
-                        + "set those, or back up each shard on one of its hosts with --shard, and run trireme backup collect"
+                        + "set those, or back up each shard on one of its hosts with --shard, and run trireme backup collect with --accept-skew"
                 )
             }
             _ = try? self.link(to: shard.id, at: other)
@@ -43,44 +44,33 @@ final class ShardSources: @unchecked Sendable {
         { rank($0) < rank($1) }
     }
 
+    func host(of shard: Int) -> Int? { chosen.withLock { $0[shard] } }
+    func noteFailure(of host: Int) { failed.withLock { _ = $0.insert(host) } }
+
     /// Does the work for all shards side by side, each at the first of its hosts at which it succeeds.
-    ///
-    /// - Parameter chosen: by shard, the only host to ask.
     func eachShard<Value: Sendable>(
-        at chosen: [Int: Int] = [:], _ work: @escaping @Sendable (Int, any ReplicaLink) throws -> Value
-    ) throws
-        -> [Int: (host: Int, value: Value)]
-    {
-        let results = Results<Value>()
-        let (group, room) = (DispatchGroup(), DispatchSemaphore(value: Self.shardsAtOnce))
-        for shard in file.shards {
-            room.wait()
-            DispatchQueue(label: "trireme-backup").async(group: group) { [self] in
-                let result = Result {
-                    try first(of: chosen[shard.id].map { [$0] } ?? hosts(of: shard), shard: shard.id, work)
-                }
-                results.all.withLock { $0.append((shard.id, result)) }
-                room.signal()
-            }
+        _ work: @escaping @Sendable (_ shard: Int, _ host: Int, any ReplicaLink) throws -> Value
+    ) throws -> [Int: Value] {
+        let shards = Dictionary(uniqueKeysWithValues: file.shards.map { ($0.id, $0) })
+        return try sideBySide(shards, atOnce: SetCapture.copiesAtOnce) { [self] in
+            try first(of: hosts(of: $1), shard: $0, work)
         }
-        group.wait()
-        return try Dictionary(
-            uniqueKeysWithValues: results.all.withLock { $0 }.sorted { $0.0 < $1.0 }.map { ($0, try $1.get()) })
-    }
-    private final class Results<Value: Sendable>: Sendable {
-        let all: Mutex<[(Int, Result<(host: Int, value: Value), any Error>)]> = Mutex([])
     }
 
-    private func first<Value>(of hosts: [Int], shard: Int, _ work: (Int, any ReplicaLink) throws -> Value) throws -> (
-        host: Int, value: Value
-    ) {
+    private func first<Value>(of hosts: [Int], shard: Int, _ work: (Int, Int, any ReplicaLink) throws -> Value) throws
+        -> Value
+    {
         var refusals: [String] = []
         for host in hosts {
             if let last = refusals.last { Terminal.complain("shard \(shard): \(last); asking host \(host)") }
-            do { return (host, try work(shard, try link(to: shard, at: host))) } catch {
+            do {
+                let value = try work(shard, host, try link(to: shard, at: host))
+                chosen.withLock { $0[shard] = host }
+                return value
+            } catch {
                 guard !Interruption.isPending else { throw SnapshotCopier.Interrupted() }
                 refusals.append("host \(host): \(error)")
-                failed.withLock { _ = $0.insert(host) }
+                noteFailure(of: host)
             }
         }
         throw CLIError("no host gives shard \(shard) (\(refusals.joined(separator: "; ")))")

@@ -25,9 +25,11 @@ struct ChangeControl: Sendable {
             let contents = try blocking {
                 try await RegisterDuty(steward.base).contentsForBackup(allowsStale: allowsStale)
             }
-            guard let bytes = contents?.bytes else { return "none" }
-            let digits = Array("0123456789abcdef".utf8)
-            return String(decoding: bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self)
+            return Self.word(contents)
+        case "pause-registers", "resume-registers":
+            let (duty, pauses) = (RegisterDuty(steward.base), words[0] == "pause-registers")
+            let reading = try blocking { try await pauses ? duty.pauseAndRead() : duty.readAndResume() }
+            return "\(Self.word(reading.contents)) \(reading.stamp.map(String.init) ?? "-")"
         case "delete-register" where words.count == 2:
             let name = String(decoding: words[1].split(separator: ",").compactMap { UInt8($0) }, as: UTF8.self)
             let outcome: Register.Outcome = try blocking {
@@ -44,6 +46,12 @@ struct ChangeControl: Sendable {
             return try blocking { try await steward.progress(of: change, id: id) } ?? "done"
         default: return nil
         }
+    }
+
+    private static func word(_ contents: RegisterContents?) -> String {
+        guard let bytes = contents?.bytes else { return "none" }
+        let digits = Array("0123456789abcdef".utf8)
+        return String(decoding: bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self)
     }
 
     private static func lines(_ status: ClusterStatus) -> [String] {

@@ -5,7 +5,9 @@ import Synchronization
 import TriremeClientProtocol
 
 package final class HostNetwork: Sendable {
-    package enum Topic: UInt8, Sendable { case directory, progress, redis, clients, moves, registers, holds }
+    package enum Topic: UInt8, Sendable {
+        case directory, progress, redis, clients, moves, registers, holds, registerPause
+    }
     /// It must not block, and may reply later. A question may come more than once.
     package typealias Answerer = @Sendable (_ question: [UInt8], _ reply: @escaping @Sendable ([UInt8]) -> Void) -> Void
 

@@ -38,6 +38,7 @@ public struct HostRegisters: Sendable {
     }
 
     /// Writes all registers to a new file. Name it `registers`, beside the backups of the shards. A cluster that has never used any writes none.
+    /// Only ``ShardHost/backup(to:keyFile:pool:)`` takes the registers and the shards at one moment.
     ///
     /// - Parameter keyFile: encrypts the file, as it does the shards' backups.
     public func backup(to path: String, keyFile: String? = nil) async throws(TriremeError) {

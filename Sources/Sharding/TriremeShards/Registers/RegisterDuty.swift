@@ -165,19 +165,44 @@ struct RegisterDuty: Sendable {
     ///
     /// - Parameter allowsStale: without a quorum, a keeper gives its own votes.
     func contentsForBackup(allowsStale: Bool) async throws(TriremeError) -> RegisterContents? {
-        var found = try await contents(allowsStale: allowsStale)
-        found?.cluster = "\(base.configuration.clusterID)"
-        return found
+        try await reading(of: newestKeepers(), allowsStale: allowsStale).contents
     }
-    private func contents(allowsStale: Bool) async throws(TriremeError) -> RegisterContents? {
-        // A cluster may have no directory, and still needs backups.
-        guard let keepers = try? await base.proposer.newest().records.registers else {
-            return try await node.store.withKeeper { $0.isEmpty ? nil : $0.contents }
+
+    /// Pauses the changes at all hosts, for a moment at most, and reads all registers.
+    func pauseAndRead() async throws(TriremeError) -> RegisterReading {
+        let keepers = await knownKeepers()
+        if keepers != nil { await node.pause.begin(at: hosts) }
+        return try await reading(of: keepers, allowsStale: false)
+    }
+    func readAndResume() async throws(TriremeError) -> RegisterReading {
+        let keepers = await knownKeepers()
+        defer { if keepers != nil { node.pause.end(at: hosts) } }
+        return try await reading(of: keepers, allowsStale: false)
+    }
+
+    private var hosts: [Int] { base.store.directory.map { Array($0.records.hosts.keys) } ?? [] }
+    /// A cluster may have no directory, and still needs backups.
+    private func newestKeepers() async -> RegisterKeepers? { try? await base.proposer.newest().records.registers }
+    /// A read learns of newer keepers by itself, and a silent host would hold up the question for the newest directory.
+    private func knownKeepers() async -> RegisterKeepers? {
+        if let known = base.store.directory?.records.registers { known } else { await newestKeepers() }
+    }
+
+    private func reading(of keepers: RegisterKeepers?, allowsStale: Bool) async throws(TriremeError) -> RegisterReading
+    {
+        var found: RegisterReading
+        if let keepers {
+            do { found = try await node.reading(keepers) } catch {
+                let hasVotes = keepers.isGathering ? !node.store.summary.isEmpty : keepers.present.contains(node.me)
+                guard allowsStale, hasVotes else { throw error }
+                found = RegisterReading(contents: try await node.store.withKeeper { $0.contents }, stamp: nil)
+            }
+        } else {
+            // No register changes without keepers.
+            found = RegisterReading(
+                contents: try await node.store.withKeeper { $0.isEmpty ? nil : $0.contents }, stamp: 0)
         }
-        do { return try await node.scan(keepers) { $0.read(isSweep: false) } } catch {
-            let hasVotes = keepers.isGathering ? !node.store.summary.isEmpty : keepers.present.contains(node.me)
-            guard allowsStale, hasVotes else { throw error }
-            return try await node.store.withKeeper { $0.contents }
-        }
+        found.contents?.cluster = "\(base.configuration.clusterID)"
+        return found
     }
 }

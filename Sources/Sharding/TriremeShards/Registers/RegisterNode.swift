@@ -50,6 +50,7 @@ final class RegisterNode: @unchecked Sendable {
     let obstacle: Mutex<String?> = Mutex(nil)
     let doubt: Mutex<RestartDoubt>
     let fullDisks: FullDisks = FullDisks()
+    let pause: RegisterPause
     private let newest: Mutex<(epoch: UInt64, since: ContinuousClock.Instant)>
     private let host: Int
     private let directory: DirectoryStore
@@ -67,6 +68,7 @@ final class RegisterNode: @unchecked Sendable {
         _ directory: DirectoryStore, _ network: HostNetwork, _ oldCopy: OldCopyWatch
     ) {
         (self.host, self.directory, self.network) = (host, directory, network)
+        pause = RegisterPause(network, refuseAfterMilliseconds: directory.file.refuseAfterMilliseconds)
         // Another directory may replace this one before the host has finished its start.
         newest = Mutex((directory.directory?.records.registers?.epoch ?? 0, .now))
         doubt = Mutex(RestartDoubt(hasStoredVotes: directory.isStored, isCopied: file.isCopied))
@@ -169,6 +171,8 @@ final class RegisterNode: @unchecked Sendable {
                 "another directory has replaced the one that named the registers' keepers, so nothing was changed: "
                     + "start every host that is left, and run trireme host recover")
         }
+        if edit != nil { await pause.beginChange() }
+        defer { if edit != nil { pause.endChange() } }
         do {
             return try await run { proposer, done in
                 guard proposer.calls.count < limit else {
@@ -202,6 +206,18 @@ final class RegisterNode: @unchecked Sendable {
         try await run { proposer, done in
             proposer.calls.learn(keepers)
             begin(RegisterScan(proposer, done: done))
+            return nil
+        }
+    }
+
+    /// Reads all registers.
+    func reading(_ keepers: RegisterKeepers) async throws(TriremeError) -> RegisterReading {
+        try await run { proposer, done in
+            proposer.calls.learn(keepers)
+            weak var running: RegisterScan?
+            let scan = RegisterScan(proposer) { done($0.map { RegisterReading(contents: $0, stamp: running?.stamp) }) }
+            running = scan
+            scan.read(isSweep: false)
             return nil
         }
     }
