@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Fails when a format's version rises and the product's does not. Two binaries that print one version must read each other's data.
+"""Fails when a format's version rises in a product version that is released. Two releases that print one version must read each other's data.
 
     Tests/formats.py [--record]     --record writes Tests/formats.json again
 """
@@ -26,10 +26,6 @@ def formats() -> dict[str, int]:
     return dict(sorted(found))
 
 
-def numbers(version: str) -> list[int]:
-    return [int(part) for part in version.split(".")]
-
-
 def problem(records: bool) -> str | None:
     versions = [re.findall(r'(?:text|version) = "(\d+\.\d+\.\d+)"', (ROOT / name).read_text())[0] for name in PRODUCT]
     if len(set(versions)) > 1:
@@ -38,9 +34,9 @@ def problem(records: bool) -> str | None:
     if present == former:
         return None
     risen = [name for name, found in formats().items() if found > former.get(name, 0)]
-    if risen and numbers(versions[0]) <= numbers(former["product"]):
-        return (f"{', '.join(risen)}: a format has a new version, and the product's is still {versions[0]}: raise it in {', '.join(PRODUCT)} and "
-                "CHANGELOG.md, and run Tests/formats.py --record. If you only renamed something, rename it in Tests/formats.json")
+    if risen and f"## Unreleased ({versions[0]})" not in (ROOT / "CHANGELOG.md").read_text():
+        return (f"{', '.join(risen)}: a format has a new version, and {versions[0]} is released: raise the version in {', '.join(PRODUCT)}, "
+                "begin its section \"Unreleased\" in CHANGELOG.md, and run Tests/formats.py --record. If you only renamed something, rename it in Tests/formats.json")
     if not records:
         return "Tests/formats.json is out of date: run Tests/formats.py --record"
     RECORD.write_text(json.dumps(present, indent=2) + "\n")
