@@ -12,7 +12,7 @@ import TriremeKeyValue
 
     /// The target's scan may have passed the keys' place before they arrived.
     @Test func aScanThatSpansAMoveIsRefused() throws {
-        for shard in shards { shard.version = 9 }
+        for shard in shards { shard.version = 8 }
         for number in 0..<50 { shards[0].run(.set, ["{hello}\(number)", "1"]) }
         func scan(_ cursor: Int64) -> [Substring] {
             let reply = shards[0].read(encode(.scan, bytes: [bytes(cursor) + bytes(5), [], []]))

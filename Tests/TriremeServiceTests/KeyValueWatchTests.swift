@@ -141,7 +141,7 @@ extension KeyValueStore {
 @Suite struct KeyValueShardWatchTests: HandShards {
     let shards = [HandShard(), HandShard()]
 
-    init() { for shard in shards { shard.version = 9 } }
+    init() { for shard in shards { shard.version = 8 } }
 
     private func createAndDelete(_ key: String, at shard: Int) {
         shards[shard].run(.set, [key, "1"])
@@ -183,7 +183,7 @@ extension KeyValueStore {
     }
 
     /// A target of an earlier version ignores the tokens, so the transaction aborts.
-    @Test(arguments: [7, 9]) func aWatchFollowsItsRange(targetVersion: Int) throws {
+    @Test(arguments: [7, 8]) func aWatchFollowsItsRange(targetVersion: Int) throws {
         shards[1].version = targetVersion
         shards[0].run(.set, ["bar", "1"])
         let execs = ["bar", "{bar}absent", "{bar}written"].map { exec($0, shards[0].apply(encode(.fingerprint, [$0]))) }
@@ -197,17 +197,6 @@ extension KeyValueStore {
                 #expect(standing == .refused(.locked))
             }, voted: { try shards[1].restart() })
         let replies = execs.map { String(decoding: shards[1].apply($0), as: UTF8.self) }
-        #expect(replies == (targetVersion == 9 ? [done, done, aborted] : [aborted, aborted, aborted]))
-    }
-
-    /// Other members may still run a bare store, which offers version 8.
-    @Test func version8HasWatchesAndNoSteps() {
-        let step = TransactionCoding.Encoder().encode(.pause(.init(1), microseconds: 5))
-        let commands = [step, encode(.fingerprint, ["bar"])]
-        var store = KeyValueStore()
-        let replies = store.runBytes(commands, at: shards[0].now, version: 8)
-        #expect(commands.map { shards[0].apply($0, version: 8) } == replies)
-        let isSame = store.digest == shards[0].machine.digest
-        #expect(isSame)
+        #expect(replies == (targetVersion == 8 ? [done, done, aborted] : [aborted, aborted, aborted]))
     }
 }

@@ -6,7 +6,6 @@ struct KeyValueMoment: ~Copyable {
         var now: UInt64 = 0
         var version = 1
         var valueBytesMaximum = 0
-        var hasTokens: Bool = false
         var lastValid = UInt64.max
     }
     private let values: UnsafeMutablePointer<Values>
@@ -19,18 +18,14 @@ struct KeyValueMoment: ~Copyable {
     }
     deinit { UnsafeMutableRawPointer(values).deallocate() }
 
-    /// The agreed time in milliseconds, the version in force, and the longest value that it allows. The version is the
-    /// one that ``KeyValueShard/ladderVersion(_:)`` gives.
+    /// The agreed time in milliseconds, the version in force, and the longest value that it allows.
     var now: UInt64 { values.pointee.now }
     var version: Int { values.pointee.version }
     var valueBytesMaximum: Int { values.pointee.valueBytesMaximum }
-    /// Whether WATCH gives keys their tokens (``KeyValueWatches``).
-    var hasTokens: Bool { values.pointee.hasTokens }
 
     func begin(timestamp: UInt64, version: Int, limits: KeyValueLimits) {
         values.pointee = Values(
-            now: timestamp / 1_000, version: KeyValueShard.ladderVersion(version),
-            valueBytesMaximum: limits.valueBytes(version: version), hasTokens: version >= KeyValueWatches.firstVersion)
+            now: timestamp / 1_000, version: version, valueBytesMaximum: limits.valueBytes(version: version))
     }
 
     /// An answer holds until the end of this millisecond, and may be another one after it.

@@ -71,13 +71,10 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     /// Bytes that the values' memory was given by the system.
     package var reservedBytes: Int { arena.reservedBytes + fieldMemory.reservedBytes }
     /// Version 2 has deadlines, transactions, hashes, and longer values. Version 3 has SET IFEQ, and counts a field that one HSET names twice once.
-    /// Version 4 has the timer, large hashes, and values of 16 MiB. Version 8 has ``KeyValueWatches``. The other versions are those of ``KeyValueShard``.
+    /// Version 4 has the timer, large hashes, and values of 16 MiB. Version 8 has ``KeyValueWatches``. Versions 5 to 7 add only to ``KeyValueShard``.
     package var newestVersion: Int { KeyValueLimits.newestVersion }
 
     package mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
-        precondition(
-            !(KeyValueShard.stepsVersion..<KeyValueWatches.firstVersion).contains(batch.version),
-            "this log belongs to a shard, and the cluster file has no shards: start with the file that lists them")
         if !waste.isEmpty { waste.release() }
         beginChanges(batch)
         withUnsafeTemporaryAllocation(of: KeyValueLookahead.Entry.self, capacity: KeyValueLookahead.capacity) {
@@ -126,7 +123,7 @@ package struct KeyValueStore: StateMachine, ~Copyable {
 
     /// Every replica does this for a WATCH in the log, also if another one replies ◆.
     mutating func watch(_ key: UnsafeRawBufferPointer) {
-        if moment.hasTokens { watches.watch(hash(key), range: KeyRange.of(key), at: now) }
+        if version >= KeyValueWatches.firstVersion { watches.watch(hash(key), range: KeyRange.of(key), at: now) }
     }
 
     @inline(never)

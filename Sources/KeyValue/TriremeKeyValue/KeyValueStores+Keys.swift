@@ -9,7 +9,7 @@ extension KeyValueStores {
     private static var markShift: UInt64 { 34 }
     /// 0 where cursors have no mark.
     private var scanMark: UInt64 {
-        guard self[0].pointee.version >= KeyValueShard.watchesVersion, let sum = self[0].pointee.epochSum else {
+        guard self[0].pointee.version >= KeyValueWatches.firstVersion, let sum = self[0].pointee.epochSum else {
             return 0
         }
         return UInt64(1 + sum % 524_287)

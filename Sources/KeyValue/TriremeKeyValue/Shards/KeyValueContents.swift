@@ -33,7 +33,7 @@ struct KeyValueContents: ShardContents {
     /// Later versions vote and move alike, so shards work together during that upgrade.
     var version: Int { min(storeVersion, KeyValueShard.stepsVersion) }
 
-    var hasTokens: Bool { storeVersion >= KeyValueShard.watchesVersion }
+    var hasTokens: Bool { storeVersion >= KeyValueWatches.firstVersion }
 
     func noteIfEmptied() { if exchange(&store.pointee.wasEmptied, with: false) { participant.noteEmptied(self) } }
 

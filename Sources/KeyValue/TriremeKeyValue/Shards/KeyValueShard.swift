@@ -1,19 +1,15 @@
 // The key-value service as one shard of a cluster: its store, guarded by the locks of transactions and by the ranges that move.
 import Trireme
 
-/// Until its first transaction or move, it behaves as its store does, and writes the same snapshots.
+/// Until its first transaction or move, it behaves as its store does, and writes the same snapshots. A cluster without shards runs it, too: it
+/// can become shard 0 one member at a time, so each member must be able to execute every version below the one that it offers ◆.
 package struct KeyValueShard: StateMachine, ~Copyable {
-    /// It adds steps and nothing else. A cluster without shards skips this version and the next two.
+    /// It adds steps and nothing else.
     static var stepsVersion: Int { 5 }
     /// Locks have queues and readers, and stop the expiry of their own keys alone. Ranges move in streams, with their sessions.
     package static var queuesVersion: Int { 6 }
     /// A stream copies sessions before the freeze, and does not repeat a long string for each new deadline.
     package static var leanStreamsVersion: Int { 7 }
-    /// All of the above, and the store's ``KeyValueWatches``.
-    package static var watchesVersion: Int { 9 }
-    /// The version to compare with those above. Version 8 is version 4 with watches, and has no steps: it is in force while a cluster becomes
-    /// a shard, and some of its members still run a bare store ◆.
-    package static func ladderVersion(_ version: Int) -> Int { version == KeyValueWatches.firstVersion ? 4 : version }
     /// The participant's state, followed by a snapshot of the store.
     private static var snapshotFormat: UInt32 { 4 }
     private static let storedWire: Wire<Participant.Stored> = TransactionCoding.wire()
@@ -43,7 +39,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
         reads = KeyValueWaitingReads(signal?.lateReplies)
     }
 
-    package var newestVersion: Int { Self.watchesVersion }
+    package var newestVersion: Int { store.newestVersion }
     package var digest: UInt64 {
         let own =
             queued(sessions: .init()).map(Self.queuedWire.digest) ?? participant.stored.map(Self.storedWire.digest) ?? 0
@@ -116,14 +112,14 @@ package struct KeyValueShard: StateMachine, ~Copyable {
                         continue
                     }
                     if index.isActive, !command.operation.isRead { command.visitKeys { index.note($0, in: store) } }
-                } else if store.version >= Self.stepsVersion,
+                } else if batch.version >= Self.stepsVersion,
                     let step = original.withUnsafeBytes(TransactionCoding.step),
-                    !step.needsQueues || store.version >= Self.queuesVersion
+                    !step.needsQueues || batch.version >= Self.queuesVersion
                 {
                     execute(step, at: batch.timestamp, &replies)
                     hasSteps = true
                     continue
-                } else if store.version >= Self.queuesVersion,
+                } else if batch.version >= Self.queuesVersion,
                     original.withUnsafeBytes({ execute(inSession: $0, number, of: batch, &replies) })
                 {
                     hasSessions = true
@@ -229,7 +225,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
         _ replies: inout ReplyWriter
     ) -> Bool {
         guard var refusal = KeyValueRefusal(command, at: participant, isLogged: true) else { return false }
-        if refusal == .locked, store.version >= Self.queuesVersion {
+        if refusal == .locked, batch.version >= Self.queuesVersion {
             let ticket = participant.enqueue(
                 bytes, locks: command.locks, session: batch.context(of: number).session,
                 wantsReply: batch.isOwn && replies.isWanted, at: batch.timestamp)
@@ -250,7 +246,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
         }
         // A read that is postponed comes again.
         guard replies.isWanted else { return true }
-        if refusal == .locked, store.version >= Self.queuesVersion {
+        if refusal == .locked, batch.version >= Self.queuesVersion {
             let ticket = participant.isStuck(query.locks, at: batch.timestamp) ? nil : reads.keep(bytes)
             refusal = ticket.map { .waiting(ticket: $0) } ?? .overdue
         }

@@ -4,7 +4,6 @@ import NIOPosix
 import Synchronization
 import Trireme
 import TriremeClient
-import TriremeKeyValue
 
 /// Make one for the process, give each shard's ``RespServer`` a node of it, and stop it after the last server.
 package final class RespClusterHost: Sendable {
@@ -182,7 +181,7 @@ package final class RespClusterHost: Sendable {
     /// The node of a shard whose replica on this host is not a witness. It does not keep the replica alive.
     package func node(of shard: Int, replica: ReplicaHost, after former: RespServer?) -> RespClusterNode {
         let (board, own) = (replica.board, replica.configuration)
-        let version: @Sendable () -> Int = { KeyValueShard.ladderVersion(Int(board.report.versions.machine)) }
+        let version: @Sendable () -> Int = { Int(board.report.versions.machine) }
         return node(of: shard, storeVersion: version, after: former) { [self] in
             let report = board.report
             var present = configuration

@@ -216,8 +216,6 @@ extension StateMachines {
             return StateMachines(partitions: configuration.partitions) { KeyValueStore(figures: figures?[$0]) }
                 .tidying(tidy(store:))
         }
-        return configuration.share == nil
-            ? StateMachines(KeyValueStore(figures: figures?[0])).tidying(tidy(store:))
-            : StateMachines(KeyValueShard(figures: figures?[0], signal: signal)).tidying(tidy(shard:)).showing(signal)
+        return StateMachines(KeyValueShard(figures: figures?[0], signal: signal)).tidying(tidy(shard:)).showing(signal)
     }
 }

@@ -166,7 +166,7 @@ struct ServedMember: Sendable {
         configuration.alwaysRefusesOnDivergence = true
         // Whoever holds the level back wants a way back, and programs below level 7 lack version 3 of the key-value store.
         // Those below level 9 lack version 4, those below level 14 version 6, and those below level 18 version 7.
-        // Those below level 21 lack versions 8 and 9. Only a shard without partitions has versions 5 to 7.
+        // Those below level 21 lack version 8, and have versions 5 to 7 only in a shard without partitions.
         if let level = configuration.level, level < 21 {
             let hasSteps = !configuration.shards.isEmpty && configuration.partitions == 1
             configuration.offeredVersion =
