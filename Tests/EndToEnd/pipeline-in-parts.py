@@ -4,7 +4,7 @@ import socket
 import sys
 import time
 
-ADDRESS, STEP = (sys.argv[1], 6379), 20
+ADDRESS, STEP = (sys.argv[1], 6379), 400
 connection, sent = socket.create_connection(ADDRESS, timeout=60), 0
 
 

@@ -115,10 +115,14 @@ private func never<Value: Sendable>() async -> Value { await withUnsafeContinuat
     }
 
     /// The library resends the first commands only after the last reply.
-    @Test(arguments: [0, 10_000]) func aPipelineDoesNotOvertakeItsRedirectedCommands(milliseconds: Int64) throws {
+    @Test(arguments: [0, 20_000]) func aPipelineDoesNotOvertakeItsRedirectedCommands(milliseconds: Int64) throws {
         #expect(try cluster.ask("SET foo 1\r\nSET foo 2").hasPrefix("-MOVED"))
         move("foo", to: 0, epoch: 1)
-        cluster.wait(milliseconds: milliseconds)
+        // A MOVED for another range does not keep this one remembered.
+        for _ in 0..<4 {
+            cluster.wait(milliseconds: milliseconds / 4)
+            #expect(try cluster.ask("GET a").hasPrefix("-MOVED"))
+        }
         let replies = try cluster.ask("SET bar 3\r\nSET foo 3\r\nGET bar").split(separator: "\r\n")
         let expected = milliseconds == 0 ? ["+OK", "-TRYAGAIN", "-TRYAGAIN"] : ["+OK", "+OK", "$1", "3"]
         #expect(replies.map { String($0.prefix { $0 != " " }) } == expected)

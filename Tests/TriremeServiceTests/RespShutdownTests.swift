@@ -30,13 +30,47 @@ private final class FullSocket: ChannelOutboundHandler {
         let client = try harness.connect()
         #expect(try client.ask("INCR a\r\nINCR a\r\n") == ":1\r\n:2\r\n")
         harness.loop.retire()
-        for _ in 3...6 {
+        var early = ""
+        for _ in 3...8 {
             harness.eventLoop.advanceTime(by: .milliseconds(499))
             #expect(harness.loop.connectionCounts == (open: 1, busy: 1))
-            #expect(try client.ask("INCR a\r\n") == "", "with its replies, the client would begin another pipeline")
+            early += try client.ask(Self.bulkIncrement)
         }
+        #expect(
+            early == ":3\r\n:4\r\n:5\r\n:6\r\n:7\r\n", "with its last reply, the client would begin another pipeline")
         harness.eventLoop.advanceTime(by: .milliseconds(500))
-        #expect(try client.received() == ":3\r\n:4\r\n:5\r\n:6\r\n" && client.isClosed)
+        #expect(try client.received() == ":8\r\n" && client.isClosed)
+    }
+    /// Empty lines have no reply.
+    private static let bulkIncrement = "INCR a\r\n" + String(repeating: "\r\n", count: 10_000)
+
+    /// Many callers share its connection, so it never pauses.
+    @Test(arguments: [(false, false, 4), (true, false, 4), (true, true, 20)])
+    func aClientThatNeverPausesGetsItsRepliesAndTheEnd(isRefused: Bool, isBulk: Bool, commands: Int) throws {
+        let harness = RespHarness()
+        let client = try harness.connect()
+        _ = try client.ask("SET b 1\r\nSET b 1\r\n")
+        harness.loop.retire()
+        if isRefused { harness.loop.refusePipelines() }
+        var (sent, replies) = (0, "")
+        while !client.isClosed, sent < 100 {
+            replies += try client.ask(isBulk ? Self.bulkIncrement : "INCR a\r\n")
+            sent += 1
+            harness.eventLoop.advanceTime(by: .milliseconds(250))
+        }
+        replies += try client.received()
+        #expect(sent == commands && replies.split(separator: "\r\n").count == sent)
+    }
+
+    @Test func anExecInTheRefusedRestInvitesNoRetry() throws {
+        let harness = RespHarness()
+        let client = try harness.connect()
+        _ = try client.ask("WATCH a\r\nGET a\r\nMULTI\r\nSET a 1\r\n")
+        harness.loop.retire()
+        harness.loop.refusePipelines()
+        try client.send("EXEC\r\n")
+        harness.eventLoop.advanceTime(by: .milliseconds(500))
+        #expect(try client.received().hasPrefix("-EXECABORT ") && client.isClosed)
     }
 
     @Test func repliesThatWaitForAPauseAreBounded() throws {

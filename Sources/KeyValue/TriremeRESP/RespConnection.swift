@@ -116,6 +116,7 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
         guard !isClosed, ending.takesCommands else { return }
         var bytes = unwrapInboundIn(data)
         if unread.counted > 0 { noteUnread(inputBytes: bytes.readableBytes) }
+        let releasesReplies = ending.noteInput(bytes: bytes.readableBytes)
         if input.readableBytes == 0 {
             input = bytes
             if !owesReply { pipeline = RespPipeline(firstNumber: submitted) }
@@ -123,12 +124,12 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
             input.discardReadBytes()
             input.writeBuffer(&bytes)
         }
+        if releasesReplies { flush() }
     }
 
     package func channelReadComplete(context: ChannelHandlerContext) {
         isWaitingForRead = false
         lastRead = loop.eventLoop.now
-        if ending.isTimingPause { ending.cancelPause() }
         resume()
         if outstanding &+ held.count > 1 || hasInput { ending.hasPipelined = true }
     }
@@ -252,6 +253,7 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
             if ending.isPassing, !owesReply { return passOn() }
             // Its turn will come.
             if isWaitingForSink, ending.takesCommands {
+                if ending.needsReviewTimer { timeReview() }
                 if readsAhead { read() }
                 return write()
             }
@@ -274,7 +276,10 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
             if readsAhead { read() }
         }
         if unread.isFull, stop != .none { readWhileFull() }
-        if ending.awaitsPause, !ending.isTimingPause, !owesReply, !hasInput, !isClosed { timePause() }
+        if ending.awaitsPause, !isClosed {
+            if ending.needsReviewTimer { timeReview() }
+            if !ending.isTimingPause, !owesReply, !hasInput { timePause() }
+        }
         // Input that will not run is discarded, since its client may read no reply until it has written all.
         if stop == .none && takesCommands || !ending.takesCommands || ending.isRefusing { read() }
     }
@@ -294,9 +299,22 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
         ending.timePause(with: timer)
     }
 
+    private func timeReview() {
+        let timer = loop.eventLoop.assumeIsolated().scheduleTask(in: RespEnding.reviewInterval) {
+            self.ending.review(isBlocked: self.stop != .none)
+            self.resume()
+        }
+        ending.timeReview(with: timer)
+    }
+
+    /// One of the refused commands may be an EXEC, which must not invite a retry without its WATCH.
+    func beginRefusing(with text: StaticString) {
+        ending.refuseRest(with: transaction.isWatched ? RespError.abortedPipeline : text)
+    }
+
     /// Answers the commands that are not submitted yet with an error, up to the end of their pipeline. Then the connection ends.
     func refuseRest(with text: StaticString) {
-        ending.refuseRest(with: text)
+        beginRefusing(with: text)
         if ending.isRefusing { (stop, backoff) = (.none, RespBackoff()) }
         resume()
     }
@@ -396,7 +414,7 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
         loop.admission?.cancelCheck(id: id)
         endUnread()
         inputClosedTimeout.take()?.cancel()
-        ending.cancelPause()
+        ending.cancelTimers()
         input = loop.emptyBuffer
         output = loop.emptyBuffer
         held = RespHeldReplies()

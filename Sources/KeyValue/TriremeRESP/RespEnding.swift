@@ -13,6 +13,13 @@ struct RespEnding {
     /// So many refusals wait for the pause, like other replies. A client that never pauses gets the ones before them.
     private static var heldRefusals: Int { 8_192 }
 
+    /// Not every client pauses: many callers may share its connection. So a connection that waits for a pause is reviewed so often.
+    static var reviewInterval: TimeAmount { .seconds(1) }
+    /// A client that sends less between two reviews is not writing one long pipeline.
+    private static var bulkBytes: Int { 32 << 10 }
+    /// A connection that refuses commands ends at this review, however much its client sends.
+    private static var refusingReviewsMaximum: Int { 5 }
+
     private var phase: Phase = .serving
     /// The client has shut its sending side. The commands that it sent before still run.
     private(set) var isInputClosed: Bool = false
@@ -21,6 +28,11 @@ struct RespEnding {
     /// The reply to refused commands, and how many still need it. A count takes no memory, however long the pipeline is.
     private var refusal: (text: StaticString, owed: Int) = ("", 0)
     private var pauseTimer: Scheduled<Void>?
+    private var reviewTimer: Scheduled<Void>?
+    private var bytesSinceReview: Int = 0
+    private var refusingReviews: Int = 0
+    /// The held replies leave with the next input, so that no caller times out. That input shows that the pipeline's last reply is not among them.
+    private var releasesReplies: Bool = false
 
     var takesCommands: Bool { phase != .stopped }
     var executesCommands: Bool { phase == .serving || phase == .retiring }
@@ -31,6 +43,7 @@ struct RespEnding {
     /// The connection ends at its client's next pause, and holds its replies back until then.
     var awaitsPause: Bool { (phase == .retiring && hasPipelined || phase == .refusing) && !isInputClosed }
     var isTimingPause: Bool { pauseTimer != nil }
+    var needsReviewTimer: Bool { awaitsPause && reviewTimer == nil }
     var owesRefusals: Bool { refusal.owed > 0 }
 
     /// The connection ends the next time that it has answered a whole pipeline.
@@ -42,7 +55,7 @@ struct RespEnding {
     mutating func pass() { if phase == .serving { phase = .passing } }
     mutating func stopTakingCommands() {
         phase = .stopped
-        cancelPause()
+        cancelTimers()
     }
     mutating func noteInputClosed() { isInputClosed = true }
 
@@ -50,7 +63,33 @@ struct RespEnding {
         precondition(awaitsPause && pauseTimer == nil, "a pause is timed twice, or for a connection that goes on")
         pauseTimer = timer
     }
-    mutating func cancelPause() { pauseTimer.take()?.cancel() }
+    mutating func timeReview(with timer: Scheduled<Void>) { (reviewTimer, bytesSinceReview) = (timer, 0) }
+    mutating func cancelTimers() {
+        pauseTimer.take()?.cancel()
+        reviewTimer.take()?.cancel()
+    }
+
+    /// Returns whether the held replies leave now.
+    @inline(__always)
+    mutating func noteInput(bytes: Int) -> Bool {
+        guard reviewTimer != nil else { return false }
+        pauseTimer.take()?.cancel()
+        bytesSinceReview += bytes
+        return exchange(&releasesReplies, with: false)
+    }
+
+    /// Stops taking commands, unless a long pipeline still arrives.
+    ///
+    /// - Parameter isBlocked: the connection does not read, since a command waits for room.
+    mutating func review(isBlocked: Bool) {
+        reviewTimer = nil
+        guard awaitsPause else { return }
+        if isRefusing { refusingReviews += 1 }
+        guard isBlocked || bytesSinceReview >= Self.bulkBytes, refusingReviews < Self.refusingReviewsMaximum else {
+            return stopTakingCommands()
+        }
+        releasesReplies = true
+    }
 
     mutating func countRefusal() {
         precondition(isRefusing, "a command was refused at a connection that executes")

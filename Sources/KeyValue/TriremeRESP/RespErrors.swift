@@ -53,6 +53,8 @@ enum RespError {
         "-TRYAGAIN the command was not executed, since this replica is overloaded and had no room for it in time: retry after a pause, or lower the load\r\n"
     static let unreadReplies: StaticString =
         "-TRYAGAIN the command was not executed, since too many replies of its pipeline are unread: send the rest in shorter pipelines\r\n"
+    static let abortedPipeline: StaticString =
+        "-EXECABORT the command was not executed, since this connection ends: connect again, and begin with WATCH\r\n"
     static let diskFull: StaticString =
         "-TRYAGAIN this replica's disk is full; the command was not executed: free some room there, or ask another replica\r\n"
     /// Not `TRYAGAIN`, which libraries take as leave to send the command once more.

@@ -17,7 +17,10 @@ extension RespServer {
         for loop in loops { try? await loop.eventLoop.submit { loop.retire() }.get() }
         var waited = 0
         var flowed = 0
-        while waited < milliseconds {
+        let start = ContinuousClock.now
+        var isOver = false
+        // The last round begins after the time is up, so a stalled machine skips none of the steps.
+        while !exchange(&isOver, with: waited >= milliseconds) {
             var busy = 0
             var open = 0
             var isFlowing = false
@@ -34,7 +37,8 @@ extension RespServer {
             }
             guard open > 0, busy > 0 || waited < idleMilliseconds else { return }
             try? await Task.sleep(for: .milliseconds(5))
-            if isFlowing, flowed < Self.flowMilliseconds { flowed += 5 } else { waited += 5 }
+            let passed = Int((.now - start) / .milliseconds(1)) - waited - flowed
+            if isFlowing, flowed < Self.flowMilliseconds { flowed += passed } else { waited += passed }
         }
     }
 }

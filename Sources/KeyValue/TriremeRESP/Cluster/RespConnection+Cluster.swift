@@ -54,7 +54,7 @@ extension RespConnection {
             return redirections.contains(range, at: lastRead) && (own.contains(range) || own.expects(range))
         }
         guard overtakes else { return false }
-        ending.refuseRest(with: RespError.arrivedInPipeline)
+        beginRefusing(with: RespError.arrivedInPipeline)
         ending.countRefusal()
         return true
     }
