@@ -21,7 +21,7 @@ package final class RegisterScan {
 
     package init(_ proposer: RegisterProposer, done: @escaping Done) { (self.proposer, self.done) = (proposer, done) }
 
-    /// Ends once a quorum of those keepers that this proposer reaches agrees on each register. Its result has no use.
+    /// Ends once a quorum of those keepers that this proposer reaches agrees on each register. Of its result, only ``stamp`` has a use.
     package func spread() {
         needsValues = false
         read(isSweep: false)

@@ -19,6 +19,13 @@ import TriremeRuntime
         #expect(brake.opensAt == start + 20 * millisecond)
     }
 
+    @Test func aThreadThatReadsAnEarlierTimeEndsThePause() {
+        var pause = WritePause(refuseAfterNanoseconds: 0)
+        pause.hold(nanoseconds: .max, now: start)
+        pause.hold(nanoseconds: 0, now: start - millisecond)
+        #expect(pause.endsAt == start)
+    }
+
     @Test(arguments: [(2_000, 1_000), (200, 100), (0, 1_000), (3_600_000, 3_000)] as [(UInt64, UInt64)])
     func endlessRequestsLeaveWritesAThirdOfTheTime(refuseAfter: UInt64, limit: UInt64) {
         var pause = WritePause(refuseAfterNanoseconds: refuseAfter * millisecond)

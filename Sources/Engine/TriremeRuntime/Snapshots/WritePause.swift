@@ -17,12 +17,13 @@ package struct WritePause: Sendable {
 
     /// Begins or prolongs a pause, so that it ends after `nanoseconds`. With 0 it ends now.
     package mutating func hold(nanoseconds: UInt64, now: UInt64) {
+        // After a step back of the clock, one thread may read an earlier time than another has.
+        let now = max(now, beganAt)
         if now >= endsAt {
             guard nanoseconds > 0, now >= endsAt + (endsAt - beganAt) / 2 else { return }
             beganAt = now
         }
         endsAt = min(now + min(nanoseconds, limit), beganAt + limit)
-        precondition(beganAt <= endsAt, "the clock ran backwards")
     }
 }
 

@@ -27,7 +27,7 @@ package protocol CapturedCluster {
     func usesRegisters() throws -> Bool
     /// Pauses the registers' changes, and then reads them.
     func pauseRegisters() throws -> RegisterReading
-    /// Reads the registers, and then ends their pause.
+    /// Takes the registers' stamp again, and then ends their pause.
     func resumeRegisters() throws -> RegisterReading
     /// Throws once the caller has given the backup up.
     func checkIsWanted() throws
@@ -95,7 +95,7 @@ package struct SetCapture {
             if case .failure = found { _ = try? ask(sources) { $0.end() } }
             let after = try usesRegisters ? cluster.resumeRegisters() : nil
             (slots, registers) = (try found.get(), before?.contents)
-            guard before == after, !usesRegisters || before?.stamp != nil else {
+            guard before?.stamp == after?.stamp, !usesRegisters || before?.stamp != nil else {
                 throw NoMoment("a register has changed during the pause")
             }
         }

@@ -174,10 +174,12 @@ struct RegisterDuty: Sendable {
         if keepers != nil { await node.pause.begin(at: hosts) }
         return try await reading(of: keepers, allowsStale: false)
     }
+    /// Takes the registers' stamp again, and ends the pause.
     func readAndResume() async throws(TriremeError) -> RegisterReading {
         let keepers = await knownKeepers()
         defer { if keepers != nil { node.pause.end(at: hosts) } }
-        return try await reading(of: keepers, allowsStale: false)
+        guard let keepers else { return try await reading(of: nil, allowsStale: false) }
+        return try await node.reading(keepers, withValues: false)
     }
 
     private var hosts: [Int] { base.store.directory.map { Array($0.records.hosts.keys) } ?? [] }
@@ -192,7 +194,7 @@ struct RegisterDuty: Sendable {
     {
         var found: RegisterReading
         if let keepers {
-            do { found = try await node.reading(keepers) } catch {
+            do { found = try await node.reading(keepers, withValues: true) } catch {
                 let hasVotes = keepers.isGathering ? !node.store.summary.isEmpty : keepers.present.contains(node.me)
                 guard allowsStale, hasVotes else { throw error }
                 found = RegisterReading(contents: try await node.store.withKeeper { $0.contents }, stamp: nil)

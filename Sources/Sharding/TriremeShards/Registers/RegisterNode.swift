@@ -210,14 +210,16 @@ final class RegisterNode: @unchecked Sendable {
         }
     }
 
-    /// Reads all registers.
-    func reading(_ keepers: RegisterKeepers) async throws(TriremeError) -> RegisterReading {
+    /// Reads all registers. Without their values, a pass takes one round trip for a whole page.
+    func reading(_ keepers: RegisterKeepers, withValues: Bool) async throws(TriremeError) -> RegisterReading {
         try await run { proposer, done in
             proposer.calls.learn(keepers)
             weak var running: RegisterScan?
-            let scan = RegisterScan(proposer) { done($0.map { RegisterReading(contents: $0, stamp: running?.stamp) }) }
+            let scan = RegisterScan(proposer) {
+                done($0.map { RegisterReading(contents: withValues ? $0 : nil, stamp: running?.stamp) })
+            }
             running = scan
-            scan.read(isSweep: false)
+            if withValues { scan.read(isSweep: false) } else { scan.spread() }
             return nil
         }
     }

@@ -55,7 +55,7 @@ final class RegisterPause: Sendable {
 
 /// What one pass through all registers has found.
 package struct RegisterReading: Sendable, Equatable {
-    /// `nil` where the cluster has never used registers.
+    /// `nil` where the cluster has never used registers, and after a pass that reads no values.
     package var contents: RegisterContents?
     /// Two passes with the same stamp show that no register has changed between them. `nil` where one changed during the pass.
     package var stamp: UInt64?
