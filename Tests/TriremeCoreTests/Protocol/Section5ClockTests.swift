@@ -207,6 +207,22 @@ private struct Watch {
         #expect(!errors.isEmpty && errors.allSatisfy { abs($0 - 8 * 3_600 * second) < second })
     }
 
+    @Test func twoJumpsWithinOneWaitAddUp() {
+        var watch = Watch()
+        watch.orderTime = UInt64(watch.truth + 8 * 3_600 * second)
+        _ = watch.ask()
+        watch.jump(by: 3_600 * second)
+        // Member 2 is silent, so the wait goes on after the answers of member 1.
+        for _ in 0..<15 {
+            watch.pass(milliseconds: 10)
+            watch.hear(1)
+        }
+        watch.partners = MemberSet([1])
+        watch.jump(by: 3_600 * second)
+        let errors = watch.ask()
+        #expect(!errors.isEmpty && errors.allSatisfy { abs($0 - 8 * 3_600 * second) < second })
+    }
+
     @Test func aPauseThatAWrongClocksMemberHasSeenCounts() {
         var watch = Watch(members: 2)
         _ = watch.ask()

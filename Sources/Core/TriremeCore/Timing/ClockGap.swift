@@ -32,7 +32,8 @@ struct ClockGap {
         let paused = exchange(&pausedNanoseconds, with: 0)
         guard !known.isEmpty else { return }
         (stale, endedAt, self.hasStepped) = (known, now, hasStepped)
-        doubtfulNanoseconds += paused
+        // The next readings show only what the clock has gained since the last ones.
+        doubtfulNanoseconds = doubtfulNanoseconds - (jumpNanoseconds.take() ?? 0) + paused
     }
 
     /// A member's reading counts. Returns by how much more the own monotonic clock has jumped than earlier readings have shown.
@@ -42,8 +43,10 @@ struct ClockGap {
     /// - Parameter gain: of the own monotonic clock on the member's; `nil` where that is unknown. Without other readings, the whole gap then counts.
     mutating func noteReading(of member: ReplicaID, gain: UInt64?) -> UInt64 {
         stale.remove(member)
-        pausedNanoseconds = 0
+        let paused = exchange(&pausedNanoseconds, with: 0)
         guard doubtfulNanoseconds > 0 else { return 0 }
+        // Pauses since the gap may be part of the same jump.
+        doubtfulNanoseconds += paused
         let former: UInt64 = jumpNanoseconds ?? 0
         let jump: UInt64 = max(former, min(gain ?? jumpNanoseconds ?? .max, doubtfulNanoseconds))
         jumpNanoseconds = jump
