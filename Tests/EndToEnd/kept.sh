@@ -99,6 +99,19 @@ for host in 0 1 2; do cp -a $host moved && rm -r $host && mv moved $host && star
 soon '^found east' call 0 leader "$token" west
 say "kept: all hosts move to new disks at once"
 
+# The copy waits for a keeper that never returns. The warning's advice ends that.
+for host in 0 1 2; do may_stop $host; done
+kill_it 0
+kill_it 1
+cp 0/registers moved && mv moved 0/registers
+rm -r 1
+start 0 cluster
+eventually 60 grep -q 'run trireme host recover at this host' replica-0.log || die "host 0 does not say how to go on"
+start 1 cluster --format
+soon 'hosts had' "$TRIREME" host recover --data 0
+soon '^found east' call 0 leader "$token" west
+say "kept: a copy beside a lost keeper goes on after a recovery"
+
 may_stop 1
 # The keeper cannot append to its file, nor put a new one in its place.
 if chattr +i 2/registers 2>/dev/null; then

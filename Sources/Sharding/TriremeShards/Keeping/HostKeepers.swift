@@ -6,13 +6,16 @@ package final class HostKeepers: HostKeeping {
     static let oldCopyWarning: String =
         "directory: a replica has found this host's data to be an old copy. So the host distrusts its votes on the directory and the registers too, until the other keepers have replaced them"
     private static let copyWarning: String =
-        "registers: this host's data directory was copied or moved, and an old copy must not vote. So it waits until all other keepers run. If one is lost, and no host has run on the original since the copy was made, delete the file origin in this directory, and restart"
+        "registers: this host's data directory was copied or moved, and an old copy must not vote. So it waits until all other keepers run. If one has lost its data, run trireme host recover at this host"
+    /// Where the others seem enough, they may be copies too.
+    private static let copyWarningDelay: Duration = .seconds(10)
 
     private let store: DirectoryStore
     private let proposer: DirectoryProposer
     private let registers: RegisterNode
     private let network: HostNetwork
     private let oldCopy: OldCopyWatch
+    private let startedAt: ContinuousClock.Instant = .now
     private let hasToldOfCopy: Atomic<Bool> = Atomic(false)
     private let hasToldOfFullDisk: Atomic<Bool> = Atomic(false)
 
@@ -107,6 +110,8 @@ package final class HostKeepers: HostKeeping {
                 guard (try? await registers.spread(keepers, asksOwnKeeper: true, needsAll: true)) != nil else { return }
             } else if keepers.quorum.isMet(by: (keepers.present + keepers.next).filter { $0 != me }) {
                 guard await spread(keepers, majority(in: records)) else { return }
+            } else if isCopied {
+                return
             }
         } else if !KeeperQuorum(majoritiesOf: [records.keepers]).isMet(
             by: isCopied && !allRun ? voters : voters.union([me]))
@@ -148,7 +153,8 @@ package final class HostKeepers: HostKeeping {
                 if records.registers?.isGathering == true { doubt.hasCaughtUp = true }
                 doubt.note(majority, at: .now)
             }
-            if majority == .onlyWithThisHost, registers.doubt.withLock({ $0.isCopied }),
+            if majority == .onlyWithThisHost || .now - startedAt > Self.copyWarningDelay,
+                registers.doubt.withLock({ $0.isCopied }),
                 !hasToldOfCopy.exchange(true, ordering: .relaxed)
             {
                 return Self.copyWarning

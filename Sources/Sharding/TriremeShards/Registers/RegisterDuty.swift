@@ -138,8 +138,11 @@ struct RegisterDuty: Sendable {
             hosts.contains($0.host) && directory.records.hosts[$0.host]?.incarnation == $0.number
         }
         // An old directory may have returned after a recovery. A read then learns an epoch that no directory has any more.
-        _ = try? await node.call("probe", timeout: .seconds(1), edit: nil)
-        let (heard, isLost) = (try await node.newestEpoch(), !KeeperQuorum(majoritiesOf: [needed]).isMet(by: answering))
+        let isRead: Bool = (try? await node.call("probe", timeout: .seconds(1), edit: nil)) != nil
+        // A copy answers, but does not vote while another keeper is lost.
+        let waitsAsCopy: Bool = !isRead && node.doubt.withLock { $0.isCopied }
+        let isLost: Bool = waitsAsCopy || !KeeperQuorum(majoritiesOf: [needed]).isMet(by: answering)
+        let heard: UInt64 = try await node.newestEpoch()
         guard isLost || heard > keepers.epoch else { return false }
         try await base.proposer.change { [me = node.me] directory in
             guard let newest = directory.records.registers, newest.present == keepers.present,
