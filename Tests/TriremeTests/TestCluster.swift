@@ -69,10 +69,19 @@ final class TestCluster {
             replicasHere: configuration.members.count)
         return bare[id]!
     }
+    /// A founding needs all members, so one that is under way may finish first.
     func stop(_ id: Int) {
+        let hosts: [ReplicaHost] = replicas.values.map(\.host) + bare.values
+        if hosts.count == configuration.members.count {
+            for _ in 0..<1_000 where hosts.contains(where: \.isFounding) { usleep(2_000) }
+        }
         replicas.removeValue(forKey: id)?.stop()
         bare.removeValue(forKey: id)?.stop()
     }
+}
+
+extension ReplicaHost {
+    var isFounding: Bool { !board.report.hasHistory }
 }
 
 extension Replica {

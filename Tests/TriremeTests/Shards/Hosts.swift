@@ -1,5 +1,6 @@
 // Hosts with shards, all in one process. They have fixed ports, so only `ShardHostTests` and the suites in it use them.
 import Foundation
+import Testing
 import TriremeShards
 import TriremeStorage
 
@@ -58,6 +59,9 @@ final class Hosts {
     }
     func startAll() async throws -> [ShardHost] {
         for id in configuration.members.indices { try await start(id, format: true) }
+        // The test may stop a host next, and a founding needs all.
+        let replicas: [Replica] = running.values.flatMap(\.replicas.values)
+        try await eventually { !replicas.contains(where: \.host.isFounding) }
         return configuration.members.map { running[$0.id]! }
     }
 }

@@ -109,6 +109,8 @@ extension MergedFeed<[UInt8]> {
         let switches = Misbehaving.Switches()
         defer { switches.isBlocking.store(false, ordering: .relaxed) }
         let host = try await cluster.start(0, format: true, Misbehaving(switches))
+        // The shard may still be founding, and the next command has little time.
+        _ = try await host.submit(Misbehaving.command(.add), key: "a")
         _ = await thrown { try await host.submit(Misbehaving.command(.block), key: "a", timeout: .milliseconds(100)) }
         #expect(await thrown { try await host.read([], key: "a", .local) }?.code == .unavailable)
     }
