@@ -33,6 +33,11 @@ struct FirstStartTests {
             try format("\(directory.path)/\(path)")
             _ = try start("\(directory.path)/\(path)", shape)
         }
+        mkdir("\(directory.path)/plain", 0o755)
+        func mode(_ name: String) throws -> Int? {
+            try FileManager.default.attributesOfItem(atPath: "\(directory.path)/\(name)")[.posixPermissions] as? Int
+        }
+        #expect(try mode("a/b/c") == 0o700 && mode("a/b") == mode("plain"))
         try Data().write(to: URL(fileURLWithPath: "\(directory.path)/file"))
         #expect(code { () throws(StorageError) in try format("\(directory.path)/file/a/b") } == .io)
         #expect(code { () throws(StorageError) in try format("") } == .unformatted)

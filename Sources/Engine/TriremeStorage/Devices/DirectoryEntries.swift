@@ -30,20 +30,21 @@ package enum DirectoryEntries {
         return nil
     }
     /// True where it was made, false where it was there.
-    @discardableResult static func makeDirectory(_ path: String) throws(StorageError) -> Bool {
-        if mkdir(path, 0o700) == 0 { return true }
+    @discardableResult static func makeDirectory(_ path: String, mode: mode_t = 0o700) throws(StorageError) -> Bool {
+        if mkdir(path, mode) == 0 { return true }
         guard errno == EEXIST else { throw failed(path, "cannot be made") }
         return false
     }
     /// Makes a directory and those above it that are absent. The names above it are durable when this returns.
-    package static func makeDirectories(_ path: String) throws(StorageError) {
-        guard mkdir(path, 0o700) != 0, errno != EEXIST else { return }
+    /// Others may pass through those, since root may restore a directory that the replica's user then gets.
+    package static func makeDirectories(_ path: String, mode: mode_t = 0o700) throws(StorageError) {
+        guard mkdir(path, mode) != 0, errno != EEXIST else { return }
         let above = path.split(separator: "/", omittingEmptySubsequences: true).dropLast().joined(separator: "/")
         guard errno == ENOENT, !above.isEmpty else { throw failed(path, "cannot be made") }
         let parent = (path.hasPrefix("/") ? "/" : "") + above
-        try makeDirectories(parent)
+        try makeDirectories(parent, mode: 0o755)
         try sync("\(parent)/..")
-        try makeDirectory(path)
+        try makeDirectory(path, mode: mode)
     }
     static func link(_ from: String, _ to: String) throws(StorageError) {
         guard Glibc.link(from, to) == 0 else { throw failed(to, "cannot be linked to \(from)") }
