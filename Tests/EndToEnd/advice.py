@@ -32,6 +32,7 @@ CLUSTERS: dict[str, tuple[int, dict[str, Any]]] = {
     "memory-222": (2, {"durability": "memory", "quorums": [2, 2, 2]}),
 }
 JOIN = "empty the directory and start this member with --join"
+RESCUE = "save the data of a member that has lost nothing"
 STALE_BACKUP = "stop the clients, run trireme backup --allow-stale at a member that has lost nothing"
 
 
@@ -166,12 +167,20 @@ def join(cluster: Cluster, *members: int) -> None:
     cluster.start(*members, flag="--join")
 
 
+def rescue(cluster: Cluster, survivor: int) -> None:
+    if json.loads((cluster.folder / "cluster.json").read_text()).get("durability") == "memory":
+        cluster.run(f"backup backup --allow-stale --data {survivor}")
+    else:
+        cluster.stop(survivor)
+        cluster.run(f"recover backup --from {survivor} --config cluster.json --accept-loss")
+    cluster.restore_as_new()
+
+
 def leave_lost_quorum(cluster: Cluster, survivor: int) -> None:
     cluster.says(survivor, "so many members have lost")
-    cluster.says(survivor, "trireme backup --allow-stale")
+    cluster.says(survivor, RESCUE)
     cluster.answers(survivor, "DAMAGED")
-    cluster.run(f"backup backup --allow-stale --data {survivor}")
-    cluster.restore_as_new()
+    rescue(cluster, survivor)
 
 
 def flip_bit(cluster: Cluster, member: int, value: bytes) -> None:
@@ -267,9 +276,12 @@ def never_readmitted(count: int, message: str, cluster: Cluster) -> None:
     cluster.stop(*range(count))
     join(cluster, *range(count))
     cluster.says(0, message)
-    assert re.search(f"{message}.*{STALE_BACKUP}", cluster.log(0)), f"{message!r} comes without {STALE_BACKUP!r}"
+    advice = STALE_BACKUP if count == 1 else RESCUE
+    assert re.search(f"{message}.*{advice}", cluster.log(0)), f"{message!r} comes without {advice!r}"
     time.sleep(3)
     assert cluster.counter(0, "isForgetful") == 1, "the member was readmitted"
+    if advice == RESCUE:
+        return rescue(cluster, count)
     cluster.run(f"backup backup --allow-stale --data {count}")
     cluster.restore_as_new()
 
@@ -283,9 +295,19 @@ def lost_quorum(cluster: Cluster) -> None:
         join(cluster, 0, 1)
         cluster.says(0, "so many members have lost")
         eventually("member 0 begins to catch up", lambda: cluster.counter(0, "executedSlot"))
-        source = 2 if re.search(f"so many members.*{STALE_BACKUP}", cluster.log(0)) else 0
-        cluster.run(f"backup backup --allow-stale --data {source}")
-    cluster.restore_as_new()
+        assert re.search(f"so many members.*{RESCUE}", cluster.log(0)), "the advice does not exclude the member that logs it"
+    rescue(cluster, 2)
+
+
+def killed_and_lost(cluster: Cluster) -> None:
+    """The survivor has voted for the last acknowledged writes, and has not stored their decision."""
+    cluster.write(0, 200)
+    for member in cluster.members:
+        cluster.processes[member].kill()
+    cluster.stop(*cluster.members)
+    cluster.empty(0, 1)
+    cluster.start(*cluster.members, flag="--format")
+    leave_lost_quorum(cluster, 2)
 
 
 def emptied(count: int, cluster: Cluster) -> None:
@@ -589,6 +611,7 @@ CASES: list[tuple[str, Callable[[Cluster], None], str]] = [
     ("quorum-alone", functools.partial(never_readmitted, 1, "this replica alone is a quorum"), "two three-133 three-313"),
     ("too-few-to-readmit", functools.partial(never_readmitted, 2, "this replica is non-voting"), "four-323"),
     ("lost-quorum", lost_quorum, "three four-234"),
+    ("killed-and-lost", killed_and_lost, "three"),
     ("one-emptied", functools.partial(emptied, 1), "three"),
     ("two-emptied", functools.partial(emptied, 2), "three"),
     ("one-moved", functools.partial(moved, 1), "three two"),

@@ -79,7 +79,7 @@ for id in 0 1 2; do eventually 60 counts_to $id 3200 || die "replica $id has los
 # A member loses its directory.
 stop 1
 rm -r 1
-refused "needs --join, never --format" serve --config cluster.json --replica 1 --data 1 --join
+refused "then needs --join" serve --config cluster.json --replica 1 --data 1 --join
 erase "${LOOPS[1]}"
 start_on_device 1 --join
 eventually 60 counts_to 1 3200 || die "the member that joined has not caught up"

@@ -3,8 +3,13 @@
 public enum Advice {
     /// Of a member that runs and may have forgotten what binds it (PROTOCOL §9): the end of a sentence.
     public static let forgottenMember: Sentence =
-        "they count again by themselves once the members that have forgotten nothing are a quorum; if too few of those are left for good, \(staleBackup)"
-    /// The way out where lost votes cannot be readmitted: the end of a sentence.
+        "they count again by themselves once the members that have forgotten nothing are a quorum; if too few of those are left for good, \(rescue)"
+    /// The way out where too few members have their votes: the end of a sentence. A stale backup lacks the commands that its member has
+    /// voted for without learning the decision, and clients may have had their replies.
+    public static let rescue: Sentence =
+        "save the data of a member that has lost nothing, and restore it as a new cluster: on disk, stop that member and \(.run) \(.recover); "
+        + "in memory, keep it running and \(.run) \(.staleBackup)"
+    /// The way out where the others still decide, but cannot readmit a member: the end of a sentence.
     public static let staleBackup: Sentence =
         "stop the clients, \(.run) \(.staleBackup) at a member that has lost nothing, and restore it as a new cluster"
     /// Follows any advice to give up a directory that still works: whole sentences.

@@ -119,7 +119,7 @@ struct LogDeviceTests {
         #expect(refusal { try loop.create() }.contains("device shows that a replica ran here"))
         try FileManager.default.removeItem(atPath: loop.directory)
         try FileManager.default.createDirectory(atPath: loop.directory, withIntermediateDirectories: false)
-        #expect(refusal { try loop.create() }.contains("needs --join, never --format"))
+        #expect(refusal { try loop.create() }.contains("then needs --join"))
     }
 
     @Test func startsOnlyWithItsOwnDevice() throws {

@@ -285,8 +285,8 @@ extension ReplicaCore {
         if start.epoch > generation.epoch { return wasReplaced() }
         expose(
             used: start,
-            "\(member.map { "replica \($0)" } ?? "the cluster") knows generation \(start) of this replica, which now starts as \(generation): its "
-                + "data directory is an old copy; never restore one; its votes do not count when it starts again, and \(Advice.forgottenMember)"
+            "\(member.map { "replica \($0)" } ?? "the cluster") has seen a later start of this replica (generation \(start)), so its "
+                + "data directory is an old copy. Start it again: its votes then do not count, and \(Advice.forgottenMember)"
         )
     }
 

@@ -58,7 +58,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 note(
                     "so many members have lost what they promised or voted for that the others decide nothing: no command is executed, and "
                         + "clients are refused. One such member is readmitted once all voters run, unless it is a quorum by itself. Bring back every member that is down; if that does not help, "
-                        + "\(Advice.staleBackup). If all have lost data, take the backup with the highest slot"
+                        + "\(Advice.rescue). If all have lost data, take the one with the highest slot"
                         + (log.device.isDurable ? "" : Self.adviceInMemory)
                 )
             }

@@ -123,8 +123,8 @@ final class HistorySearch {
         let obstacle: Sentence
         if isJoining {
             obstacle =
-                "join: no member with data answers, so this replica waits. Start the other members. If the cluster has never run, empty this "
-                + "directory, and start with \(.format), or \(.run) \(.restore) if the cluster begins with a backup"
+                "join: no member with data answers, so this replica waits. Start the other members. If the cluster has never run, stop this "
+                + "replica, and empty its directory. Then \(.run) \(.restore) there if the clusterID is from a backup, and else start with \(.format)"
         } else if !unfit.isEmpty {
             obstacle =
                 "founding: \(unfit.words) cannot found the cluster with this replica. Either all founders start empty with \(.format), or all are "

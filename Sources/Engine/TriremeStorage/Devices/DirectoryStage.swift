@@ -176,8 +176,8 @@ extension DirectoryStage {
         case .founded, .memory:
             return StorageError(
                 .alreadyFormatted,
-                "data directory \(path): it is formatted already; start with neither \(.format) nor \(.join), or give a new identity an absent or empty "
-                    + "directory")
+                "data directory \(path): it is formatted already. To begin anew there, stop its replica, and move the directory aside"
+            )
         case .withoutSuperblock, .restoring: return refusalOfStart(path)
         case .foreign(let name):
             return StorageError(

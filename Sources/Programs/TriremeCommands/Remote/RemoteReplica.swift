@@ -222,7 +222,7 @@ final class RemoteReplica: ReplicaLink {
             case .stalled: "the replica is stopped or hangs, or the network drops its packets"
             case .closed: "check that the replica runs, and that this is its adminAddress"
             case .noTLS:
-                "check that it is an adminAddress, and set tls in its cluster file; without tls, trireme status takes an http URL"
+                "check that it is an adminAddress, and set tls in its cluster file; without tls, trireme status takes --at with an http URL"
             case .untrusted:
                 "check this host's clock, give that authority's certificate with --authority, or renew the replica's"
             case .otherName: "use a name or address that the certificate lists"
