@@ -12,7 +12,12 @@ final class HandShard {
     /// In milliseconds.
     var now: UInt64 = 1_000
 
-    init() { machine = KeyValueShard(signal: signal) }
+    private let expectsSteps: Bool
+
+    init(expectsSteps: Bool = true) {
+        self.expectsSteps = expectsSteps
+        machine = KeyValueShard(signal: signal, expectsSteps: expectsSteps)
+    }
 
     func apply(_ bytes: [UInt8], version: Int? = nil, session: UInt64? = nil) -> [UInt8] {
         let version = version ?? self.version
@@ -64,7 +69,7 @@ final class HandShard {
     /// Goes on in a new machine, from a snapshot in small pieces.
     func restart() throws {
         let (bytes, digest) = (try snapshot, machine.digest)
-        machine = KeyValueShard(signal: signal)
+        machine = KeyValueShard(signal: signal, expectsSteps: expectsSteps)
         try machine.beginRestore()
         var (start, end) = (0, 0)
         while end < bytes.count {

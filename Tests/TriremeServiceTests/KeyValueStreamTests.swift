@@ -31,6 +31,25 @@ import TriremeKeyValue
         #expect(keys.count == 50 && scan(before)[0].hasPrefix("-ERR ranges have moved"))
     }
 
+    /// A cluster may become shard 0 one member at a time.
+    @Test func aMemberWithoutShardsFollowsAMove() throws {
+        let late = HandShard(expectsSteps: false)
+        late.version = 6
+        for shard in [source, late] {
+            fill(shard, "bar", keys: 200)
+            fill(shard, "hello", keys: 100)
+            shard.run(.setFields, ["{bar}hash"] + fields(0..<30_000))
+        }
+        #expect(try late.sizes.ranges.allSatisfy { $0.bytes == 0 }, "it counts before its first step")
+        let target = HandShard()
+        target.version = 6
+        _ = try (HandStream(["bar"], in: [source, self.target]), HandStream(["bar"], in: [late, target]))
+        let expected = try source.sizes.ranges.map(\.bytes)
+        #expect(try late.sizes.ranges.map(\.bytes) == expected && expected.contains { $0 > 0 })
+        try late.restart()
+        #expect(try late.sizes.ranges.map(\.bytes) == expected)
+    }
+
     private func fill(_ shard: HandShard, _ tag: String, keys: Int, bytes: Int = 10) {
         for first in stride(from: 0, to: keys, by: 100) {
             shard.run(

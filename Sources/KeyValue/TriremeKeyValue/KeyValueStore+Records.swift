@@ -137,6 +137,16 @@ extension KeyValueStore {
         return record
     }
 
+    /// Counts the keys of each range from now on. That costs a cache miss for each new key, so a cluster without shards puts it off.
+    mutating func keepRangeSizes() {
+        guard !rangeSizes.isKept else { return }
+        var counted = KeyValueRangeSizes(isKept: true)
+        table.visitAll {
+            counted.change(KeyRange.of($0.key), keys: 1, bytes: Self.cost($0) + ($0.large?.sizes.whole ?? 0))
+        }
+        rangeSizes = counted
+    }
+
     mutating func remove(_ place: KeyValueTable.Place, _ hash: UInt64) {
         let record = place.record
         preserve(record)

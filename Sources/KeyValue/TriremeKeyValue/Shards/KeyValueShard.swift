@@ -33,8 +33,10 @@ package struct KeyValueShard: StateMachine, ~Copyable {
     private var sweepsAt: UInt64 = 0
     private var hasReadPrefix: Bool = false
 
-    package init(figures: KeyValueFigures? = nil, signal: ShardSignal? = nil) {
-        store = KeyValueStore(figures: figures, isShard: true)
+    /// - Parameter expectsSteps: without it, the store counts the keys of each range only from its first step on.
+    package init(figures: KeyValueFigures? = nil, signal: ShardSignal? = nil, expectsSteps: Bool = true) {
+        store = KeyValueStore(figures: figures, isShard: expectsSteps)
+        store.epochSum = 0
         participant = Participant(signal: signal)
         reads = KeyValueWaitingReads(signal?.lateReplies)
     }
@@ -135,6 +137,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
 
     @inline(never)
     private mutating func execute(_ step: TransactionStep, at now: UInt64, _ replies: inout ReplyWriter) {
+        store.keepRangeSizes()
         let standing = withContents(at: now, isWanted: replies.isWanted) { $0.participant.execute(step, on: $0) }
         if replies.isWanted { replies.write(TransactionCoding.standings.encode(standing)) }
     }
@@ -320,6 +323,7 @@ package struct KeyValueShard: StateMachine, ~Copyable {
                     || reader.unread.loadUnaligned(fromByteOffset: 4, as: UInt64.self) <= reader.leftBytes - 12
             else { return false }
             stored = try Self.prefix(format: reader.read(UInt32.self), reader.read([UInt8].self))
+            store.keepRangeSizes()
         }
         guard stored.sessions.isWellFormed else { throw SnapshotError.malformed("its sessions do not fit together") }
         participant.restore(stored.participant, stored.additions)

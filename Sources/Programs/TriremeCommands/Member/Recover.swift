@@ -216,6 +216,8 @@ extension StateMachines {
             return StateMachines(partitions: configuration.partitions) { KeyValueStore(figures: figures?[$0]) }
                 .tidying(tidy(store:))
         }
-        return StateMachines(KeyValueShard(figures: figures?[0], signal: signal)).tidying(tidy(shard:)).showing(signal)
+        return StateMachines(
+            KeyValueShard(figures: figures?[0], signal: signal, expectsSteps: configuration.share != nil)
+        ).tidying(tidy(shard:)).showing(signal)
     }
 }
