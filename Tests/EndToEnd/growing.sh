@@ -177,9 +177,9 @@ for tool in inspect verify stat; do "$TRIREME" log "$tool" "$DIR/3" >"$WORK/tool
 "$TRIREME" recover "$WORK/recovered" --from "$DIR/3" --accept-loss >"$WORK/tool.log" 2>&1 || die "recover: $(cat "$WORK/tool.log")"
 # The printed commands found a new cluster.
 (cd "$DIR" && PATH=${TRIREME%/*}:$PATH bash -e <(grep -E '^    (printf|trireme restore) ' "$WORK/tool.log") >/dev/null) || die "recover prints commands that fail"
-for id in 0 1 2; do start "new-$id" --config "$DIR/new.json" --replica "$id"; done
+for id in 0 1 2 3; do start "new-$id" --config "$DIR/new.json" --replica "$id"; done
 eventually 60 gets 1 learnt || die "the recovered cluster lacks a write"
-for id in 0 1 2; do kill "${PIDS[id]}" && wait "${PIDS[id]}"; done
+for id in 0 1 2 3; do kill "${PIDS[id]}" && wait "${PIDS[id]}"; done
 say "growing: learners served, and the directory of an added member founded a new cluster"
 
 "$TRIREME" keygen "$WORK/cluster.key" >/dev/null
