@@ -69,7 +69,7 @@ final class TestCluster {
             replicasHere: configuration.members.count)
         return bare[id]!
     }
-    /// A founding needs all members, so one that is under way may finish first.
+    /// A founding needs all members, so this waits for one that is in flight.
     func stop(_ id: Int) {
         let hosts: [ReplicaHost] = replicas.values.map(\.host) + bare.values
         if hosts.count == configuration.members.count {

@@ -126,7 +126,7 @@ public struct AgreedClock: Sendable {
                 if !isFarBehind { confirm(member, gain: 0) }
                 return
             }
-            // Or in a queue, or its sender was stopped. If that lasts, both of the member's clocks have stood still, or the own one has jumped.
+            // Or in a queue, or its sender was stopped. If that lasts, both of the member's clocks have stalled, or the own one has jumped.
             if looksDelayed {
                 var late = known.late ?? (now, offset)
                 // A queue that drains gives ever higher offsets.

@@ -1,8 +1,8 @@
-// Notices when the own monotonic clock may have jumped or stood still (PROTOCOL §5, time). Pure: time is a value, in nanoseconds.
+// Notices when the own monotonic clock may have jumped or stalled (PROTOCOL §5, time). Pure: time is a value, in nanoseconds.
 
 /// ``AgreedClock`` keeps the members' clocks as offsets from the own monotonic clock, so a fault of that clock falsifies all of them alike.
 ///
-/// A jump ahead looks like a pause of this replica. A standstill, as in a suspend, looks like a step ahead of the wall clock. Either is a *gap*,
+/// A jump ahead looks like a pause of this replica. A stall, as in a suspend, looks like a step ahead of the wall clock. Either is a *gap*,
 /// and only fresh readings tell which it was.
 struct ClockGap {
     /// Shorter ones keep the time within ``AgreedClock/tolerance``, and the next readings correct it.

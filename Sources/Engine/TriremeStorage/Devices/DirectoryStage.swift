@@ -176,7 +176,7 @@ extension DirectoryStage {
         case .founded, .memory:
             return StorageError(
                 .alreadyFormatted,
-                "data directory \(path): it is formatted already. To begin anew there, stop its replica, and move the directory aside"
+                "data directory \(path): it is formatted already. To begin again there, stop its replica, and move the directory aside"
             )
         case .withoutSuperblock, .restoring: return refusalOfStart(path)
         case .foreign(let name):
