@@ -8,6 +8,12 @@ import TriremeSimulator
         #expect(run.run() == nil, "\(run.slip)")
     }
 
+    /// In these seeds the others have heard of batches that the copy lacks, and of no such vote.
+    @Test(arguments: [45, 147] as [UInt64]) func aVolumeSnapshotIsExposedByItsLanes(seed: UInt64) {
+        let run = FoundingRun(seed: seed)
+        #expect(run.slip == .volumeSnapshot && run.run() == nil)
+    }
+
     @Test func foundingSeedsEndWell() {
         for seed in 24..<600 as Range<UInt64> {
             let run = FoundingRun(seed: seed)

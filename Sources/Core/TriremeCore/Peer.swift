@@ -11,6 +11,8 @@ struct Peer {
     var echoedSuspicionAt: UInt64?
     /// What its earlier incarnations reported as durable. A later one that has less has lost data (PROTOCOL §9).
     var memory = Memory()
+    /// The lane whose durable position it has raised last. Its ``Sighting`` has that position.
+    var movedLane: ReplicaID = ReplicaID(0)
     /// Its latest incarnation that this replica knows of, from the member itself or from another one. Earlier ones are refused.
     private(set) var startedAs = Generation.zero
     /// The incarnation that has answered this replica's start, where its answer names one.
@@ -88,6 +90,7 @@ extension Peer {
         w.leaveOut(time: &hearsAt)
         w.leaveOut(time: &echoedSuspicionAt)
         memory.walk(&w)
+        w.leaveOut(&movedLane, as: ReplicaID(0))
         w.visit(&startedAs)
         w.visit(&answeredAs)
         w.visit(&lostAs)

@@ -117,6 +117,7 @@ extension ReplicaCore {
         for member in membership.others
         where sightings.members[member.index].generation >= epochs.current.seats[member.index].since {
             peers[member.index].memory = sightings.members[member.index].memory
+            peers[member.index].movedLane = sightings.members[member.index].lane
         }
     }
 

@@ -229,6 +229,18 @@ extension [Effect] {
         let again = recall(single, from: 1, counter: 3)
         #expect(again?.promise == b(2, 2) && again?.durable[2] == batch(2, 6).position)
     }
+    @Test func aRestartRemembersTheLaneThatMovedLastButNotAgainstTheIncarnationThatMovedIt() {
+        let (before, after) = (Single(), Single())
+        for (number, sequence) in [(1, 3), (2, 4)] as [(UInt64, UInt64)] {
+            before.status(from: 1) {
+                $0.number = StatusNumber(Generation(epoch: 1, counter: 2), number)
+                ($0.durable[1], $0.durable[2]) = (batch(1, sequence).position, batch(2, 6).position)
+            }
+        }
+        after.core.recover(before.core.sightings)
+        #expect(recall(after, from: 1, counter: 2)?.durable[1].isEmpty == true)
+        #expect(recall(after, from: 1, counter: 3)?.durable[1].sequence == 4)
+    }
     // ◆ A start that had lost something is remembered as one: its disk may forget its own word of that (mixed seed 6007214).
     @Test func whoHadForgottenIsRemembered() {
         let single = Single()

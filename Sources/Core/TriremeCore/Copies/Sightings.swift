@@ -11,10 +11,17 @@ struct Sighting: Equatable, Sendable {
     private var markBallot: Ballot = .none
     private var markSlot: UInt64 = 0
     private var mark: Mark = .none
+    /// The lane in which the member has last stored a batch, and how far. A member may store batches and report no vote for them, as
+    /// when a fast round decides before its next status. The superblock has no room for all lanes of all members.
+    private(set) var lane: ReplicaID = ReplicaID(0)
+    private var position: Position = .empty
 
     init() {}
-    init(_ memory: @_addressable Memory) {
+    init(_ memory: @_addressable Memory, lane: ReplicaID) {
         (generation, promise) = (memory.generation, memory.promise)
+        if case let durable = memory.durable[lane.index], !durable.isEmpty {
+            (self.lane, position) = (lane, Position(durable.generation, durable.sequence, digest: 0))
+        }
         if !memory.votes.isEmpty { (voteBallot, voteSlot) = (memory.votes.ballot, memory.votes.last) }
         guard let last = (0..<memory.marks.count).last(where: { !memory.marks.values[$0].isNone }) else { return }
         (markBallot, markSlot, mark) = (
@@ -24,7 +31,7 @@ struct Sighting: Equatable, Sendable {
 
     var memory: Memory {
         var memory = Memory()
-        (memory.generation, memory.promise) = (generation, promise)
+        (memory.generation, memory.promise, memory.durable[lane.index]) = (generation, promise, position)
         if voteSlot > 0 { memory.votes = VoteRun(ballot: voteBallot, first: voteSlot, last: voteSlot) }
         if markSlot > 0 {
             (memory.marks.ballot, memory.marks.first, memory.marks.count) = (markBallot, markSlot, 1)
@@ -49,6 +56,15 @@ struct Sighting: Equatable, Sendable {
         (promise, voteBallot, voteSlot) = (r.takeBallot(), r.takeBallot(), r.take())
         (markBallot, markSlot, mark) = (r.takeBallot(), r.take(), Mark(rawValue: r.take()))
     }
+
+    fileprivate func encodeLane(into w: inout WireWriter) {
+        w.put(lane.rawValue)
+        w.put(position.generation.rawValue)
+        w.put(position.sequence)
+    }
+    fileprivate mutating func decodeLane(from r: inout WireReader) {
+        (lane, position) = (r.takeReplica(), Position(Generation(rawValue: r.take()), r.take(), digest: 0))
+    }
 }
 
 /// One for each member's number. Zero bytes decode as none at all.
@@ -56,8 +72,14 @@ public struct Sightings: Equatable, Sendable {
     var members: InlineArray<16, Sighting> = InlineArray(repeating: Sighting())
 
     public init() {}
-    public init(from r: inout WireReader) { for i in 0..<Limits.members { members[i] = Sighting(from: &r) } }
-    public func encode(into w: inout WireWriter) { for i in 0..<Limits.members { members[i].encode(into: &w) } }
+    public init(from r: inout WireReader) {
+        for i in 0..<Limits.members { members[i] = Sighting(from: &r) }
+        for i in 0..<Limits.members { members[i].decodeLane(from: &r) }
+    }
+    public func encode(into w: inout WireWriter) {
+        for i in 0..<Limits.members { members[i].encode(into: &w) }
+        for i in 0..<Limits.members { members[i].encodeLane(into: &w) }
+    }
     /// Whether some member was seen in another incarnation.
     public func hasOtherStarts(than other: Self) -> Bool {
         members.indices.contains { members[$0].generation != other.members[$0].generation }

@@ -39,6 +39,7 @@ extension ReplicaCore {
             timeouts.noteGone(from)
             election.calmUntil = 0
         }
+        noteMovedLane(peer, status)
         peer.pointer(to: \.status)!.update(from: status, count: 1)
         peer.pointee.heardAt = now
         note(status.pointee.votes, of: peer)

@@ -95,9 +95,20 @@ extension ReplicaCore {
     public var sightings: Sightings {
         var sightings = Sightings()
         for member in membership.others {
-            sightings.members[member.index] = Sighting(peers[member.index].told(members: width))
+            let peer = peers + member.index
+            sightings.members[member.index] = Sighting(peer.pointee.told(members: width), lane: peer.pointee.movedLane)
         }
         return sightings
+    }
+
+    /// Before `status` replaces the member's last one. A first status is compared with this replica's log, since all its lanes are news.
+    @inline(__always)
+    func noteMovedLane(_ peer: UnsafeMutablePointer<Peer>, _ status: UnsafePointer<StatusMessage>) {
+        let last = UnsafePointer(peer.pointer(to: \.status)!)
+        let isFirst: Bool = last.pointee.number.generation == .zero
+        for lane in 0..<width where status.durable(lane) > (isFirst ? reached(lane) : last.durable(lane)) {
+            peer.pointee.movedLane = ReplicaID(lane)
+        }
     }
 
     /// Asks those that have not answered, and acts once enough have: all, or after a while a `Q2`.
@@ -160,8 +171,10 @@ extension ReplicaCore {
     public func encodeMemory(of member: ReplicaID, asked: Generation, into w: inout WireWriter) {
         let peer = peers + member.index
         var memory = peer.pointee.memory
-        // A sighting may come from the asking incarnation itself, which compares a promise with its log as it was opened.
-        if memory.generation == asked, asked > .zero { memory.promise = .none }
+        // A sighting may come from the asking incarnation itself, which compares these with its log as it was opened.
+        if memory.generation == asked, asked > .zero {
+            (memory.promise, memory.durable) = (.none, InlineArray(repeating: .empty))
+        }
         if peer.pointee.isStatusCurrent, peer.pointee.startedAs != asked {
             memory.join(peer.pointee.status, members: width)
         }
