@@ -114,7 +114,7 @@ extension ReplicaHost {
                         replica: ReplicaID(0)),
                     quorums: quorums, partitions: configuration.partitions),
                 logDevices: (0..<Limits.members).map { configuration.member($0)?.logDevice })
-            let member = directory.superblock.identity.replica
+            let (member, history) = (directory.superblock.identity.replica, directory.superblock.history)
             let witness = TriremeError(
                 .dataDirectory,
                 "data directory \(dataDirectory): member \(member) is a witness, which has no state: name the directory of a voter or a learner"
@@ -145,7 +145,7 @@ extension ReplicaHost {
             guard acceptsLoss(SurvivingState(last)) else { return nil }
             try Backup.checkNew(path)
             var execution = ExecutionSettings(ExecutionChoice(.fused, partitions: machine.count, processors: 1))
-            execution.feeds = FeedSettings(configuration.feeds, cluster: configuration.clusterID)
+            execution.feeds = FeedSettings(configuration)
             execution.schemas = try SchemaSettings(for: machine, configuration, directory: dataDirectory)
             let scratch = machine.files.isEmpty ? nil : try last.makeScratchState(beside: path)
             defer { extendLifetime(scratch) }
@@ -155,6 +155,7 @@ extension ReplicaHost {
             return try execution.failure.during {
                 let host = StateMachineHost(machine, sink: Nobody(), execution: execution)
                 defer { host.end() }
+                host.use(history: history)
                 try last.execute(in: host)
                 // The vote of an only member is the decision.
                 if quorums.members > 1 || last.shape != nil { host.endEra(after: last.slot - last.votedSlots) }

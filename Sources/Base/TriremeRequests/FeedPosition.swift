@@ -6,6 +6,8 @@ import TriremeConfiguration
 /// Store its ``description`` together with the entry's effect, and go on after it: ``Replica/events(after:)``.
 public struct FeedPosition: Hashable, Comparable, Sendable, LosslessStringConvertible {
     /// The cluster that has ordered the entry. That may be one whose backup has founded this cluster.
+    ///
+    /// Without shards, the ID that the founding has drawn is mixed in. So it differs from the `clusterID`, and from that of a second founding.
     public let cluster: ClusterID
     /// The slot of the command.
     public let slot: UInt64

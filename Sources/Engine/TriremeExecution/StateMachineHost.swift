@@ -362,6 +362,7 @@ package final class StateMachineHost: Application {
         return takeDigest()?.value
     }
     package func use(version: UInt16) { schemas.raisedVersion = Int(version) }
+    package func use(history: ClusterHistory) { feeds.use(history) }
     package func use(level: UInt8) {
         (hasEnvelopes, hasHolds) = (level >= Versions.envelopeLevel, level >= Versions.feedLevel)
         if (level >= Versions.queueLevel) != (envelopes.level >= Versions.queueLevel) {

@@ -10,6 +10,8 @@ public protocol Application: AnyObject {
     func use(version: UInt16)
     /// From here on timers fire, and snapshots are laid out, as this cluster version says.
     func use(level: UInt8)
+    /// The directory's history. The engine calls this before it restores a snapshot, and again once a new directory has its history.
+    func use(history: ClusterHistory)
     /// Hash of the state, for comparing replicas. It waits for batches that other threads execute.
     var stateDigest: UInt64 { get }
     /// Of the sessions, after all batches that it was given; 0 below ``Versions/sessionDigestLevel``. It costs nothing to ask.
@@ -176,6 +178,7 @@ public struct EnvelopeCounts: Sendable, Equatable {
 extension Application {
     public func use(version: UInt16) {}
     public func use(level: UInt8) {}
+    public func use(history: ClusterHistory) {}
     public var schemaKeeper: (any SchemaKeeper)? { nil }
     public var feedKeeper: (any FeedKeeper)? { nil }
     public var snapshotFiles: SnapshotFiles? { nil }

@@ -228,11 +228,35 @@ extension [FeedEntry<[UInt8]>] {
         #expect(try await upgraded.events(after: oldest).take(1).numbers == [4])
     }
 
+    @Test(arguments: [Configuration.Durability.disk, .memory])
+    func aSecondFoundingRefusesThePositionsAndSessionsOfTheFirst(durability: Configuration.Durability) async throws {
+        let cluster = TestCluster(members: 1, durability: durability)
+        let first = try await start(cluster, 0, format: true)
+        let session = try await first.openSession().id
+        try await submit(1, at: first)
+        let position = try await first.events(after: nil).take(1)[0].position
+        _ = try await first.read(
+            [], .atLeast(CommandPosition(cluster: position.cluster, slot: position.slot, index: 0)))
+        cluster.stop(0)
+        try FileManager.default.removeItem(atPath: cluster.directory + "/0")
+
+        let second = try await start(cluster, 0, format: true)
+        _ = try await second.openSession()
+        try await submit(8, at: second)
+        let refusal = await failure { try await second.events(after: position).take(1) }
+        #expect(refusal?.code == .wrongCluster && refusal?.message.contains("begin without a position") == true)
+        #expect(try await second.events(after: nil).take(1).numbers == [1])
+        let retry = CommandID(session: session, number: 0, oldestUnanswered: 0)
+        #expect(await failure { try await second.submit([7], id: retry) }?.code == .sessionEnded)
+    }
+
     @Test(arguments: [false, true]) func aFeedGoesOnInAClusterThatABackupHasFounded(isRecovered: Bool) async throws {
         let old = TestCluster(members: 1)
         var replica = try await start(old, 0, format: true)
         _ = try await replica.hold("a", after: nil, atMostBytes: 1_000)
-        try await submit(5, at: replica)
+        try await submit(2, at: replica)
+        let third = try await replica.submitWithPosition([7]).position
+        try await submit(2, at: replica)
         let file = old.directory + "/backup"
         var identity: ClusterID?
         if isRecovered {
@@ -254,8 +278,9 @@ extension [FeedEntry<[UInt8]>] {
         for _ in 0..<2 {
             let founded = new.replicas[0]!
             let after = try await founded.events(after: before[2].position).take(4)
-            #expect(
-                after.numbers == [4, 5, 6, 7] && after[..<2] == before[3..<5] && after[2].position.cluster == identity)
+            #expect(after.numbers == [4, 5, 6, 7] && after[..<2] == before[3..<5])
+            #expect(after[2].position.cluster != before[0].position.cluster)
+            #expect(try await founded.events(after: FeedPosition(third)).take(1).numbers == [4])
             #expect(try await founded.holds().map(\.name) == ["a"])
             for position in [before[5].position, FeedPosition(cluster: .random(), slot: 1, index: 0, number: 0)] {
                 #expect(await failure { try await founded.events(after: position).take(1) }?.code == .wrongCluster)

@@ -8,7 +8,7 @@ import Trireme
         try await cluster.start(0, format: true)
         let replica = cluster.replicas[0]!
         let hold = try await replica.hold("billing", after: nil, atMostBytes: 1_000)
-        let future = FeedPosition(cluster: cluster.configuration.clusterID, slot: 999_999, index: 0, number: 0)
+        let future = FeedPosition(CommandPosition(cluster: cluster.configuration.clusterID, slot: 999_999, index: 0))
         let errors = [
             await #expect(throws: TriremeError.self) {
                 try await replica.hold("other", after: future, atMostBytes: 1_000)
@@ -16,7 +16,7 @@ import Trireme
             await #expect(throws: TriremeError.self) { try await hold.advance(to: future) },
             await #expect(throws: TriremeError.self) { for try await _ in replica.events(after: future) {} },
         ]
-        #expect(errors.allSatisfy { $0?.code == .wrongCluster })
+        #expect(errors.allSatisfy { $0?.code == .wrongCluster && $0?.message.contains("has ordered") == true })
         #expect(try await replica.holds().map(\.position) == [hold.position])
     }
 

@@ -6,9 +6,8 @@ import TriremeStorage
 
 final class FeedHub: Sendable {
     let board: FeedBoard
-    let limits: Configuration.Feeds
     let nudge: FeedNudge = FeedNudge()
-    private let cluster: ClusterID
+    private let configuration: Configuration
     private let waiting: WaitingTasks = WaitingTasks()
     private let closed = Atomic(false)
 
@@ -17,18 +16,20 @@ final class FeedHub: Sendable {
         _ configuration: Configuration, files: (directory: String, thread: Relay)?,
         tell: @escaping @Sendable (LogLine) -> Void
     ) {
-        (limits, cluster) = (configuration.feeds, configuration.clusterID)
+        self.configuration = configuration
         let archive = files.map { [waiting] directory, thread in
             FeedArchive(
                 on: FeedFolder(in: directory, cluster: (configuration.clusterID.low, configuration.clusterID.high)),
                 post: thread.post, wake: { thread.post(waiting.resumeAll) }, tell: tell)
         }
-        board = FeedBoard(cluster: cluster, archive: archive)
+        board = FeedBoard(cluster: configuration.clusterID, archive: archive)
     }
+
+    var limits: Configuration.Feeds { configuration.feeds }
 
     /// For the host of the state machine.
     func settings(relay: Relay, tell: @escaping @Sendable (LogLine) -> Void) -> FeedSettings {
-        var settings = FeedSettings(limits, cluster: cluster)
+        var settings = FeedSettings(configuration)
         let job: Relay.Job = { [self] in resumeAll() }
         (settings.board, settings.tell, settings.wake) = (board, tell, { relay.post(job) })
         return settings

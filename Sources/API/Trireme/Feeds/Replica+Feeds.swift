@@ -87,7 +87,7 @@ extension Replica {
 
     /// Throws unless the position is in this cluster's order, or will be.
     func check(_ position: FeedPosition, timeout: Duration? = nil) async throws(TriremeError) {
-        var isKnown: Bool { host.feeds.board.facts.continues(position.cluster, slot: position.slot) }
+        var isKnown: Bool { host.feeds.board.facts.continues(position.cluster, at: position.place) }
         if isKnown { return }
         // A member that has just joined knows nothing of the backup that has founded its cluster.
         try await catchUpWithHolds(timeout: timeout)

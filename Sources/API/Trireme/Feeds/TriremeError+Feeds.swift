@@ -38,10 +38,13 @@ extension TriremeError {
         "this replica's state has differed from the majority's, so its events may differ too: read at another replica, and resync this one"
     )
     static func foreign(_ position: FeedPosition, _ facts: FeedFacts) -> TriremeError {
-        guard let era = facts.eras.first(where: { $0.cluster == position.cluster }) else {
+        guard let era = facts.era(of: position.cluster, at: position.place) else {
             return TriremeError(
                 .wrongCluster,
-                "the position is of cluster \(position.cluster), and this is cluster \(facts.cluster): use a position from this cluster's feed"
+                facts.isSomeHistory(position.cluster)
+                    ? "the position is from before this cluster lost all its data and was founded again: drop what you have derived from its "
+                        + "entries, and begin without a position"
+                    : "the position is of cluster \(position.cluster), and this is cluster \(facts.cluster): use a position from this cluster's feed"
             )
         }
         let end = FeedPosition(.end(of: era.lastSlot), in: facts)

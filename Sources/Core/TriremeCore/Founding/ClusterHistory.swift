@@ -23,4 +23,12 @@ public struct ClusterHistory: Equatable, Hashable, Sendable {
     /// The history of a cluster that a release before 0.10.0 has founded. No later founding draws its ID.
     public static var unnamed: ClusterHistory { ClusterHistory(.settled) }
     public var isSettled: Bool { stage == .settled }
+
+    /// The bits that a history flips in its cluster's 128. History 0 flips none.
+    ///
+    /// The high word gets a hash of the ID, so another cluster's bits never pass for a history of this one.
+    @inlinable public static func mask(of id: UInt64) -> (low: UInt64, high: UInt64) {
+        let product: UInt64 = id &* 0x9E37_79B9_7F4A_7C15
+        return (id, product ^ product >> 29)
+    }
 }

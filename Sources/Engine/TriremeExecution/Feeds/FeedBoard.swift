@@ -2,27 +2,6 @@
 import Synchronization
 import TriremeConfiguration
 
-/// The clusters from whose backups this one descends, and the holds.
-package struct FeedFacts: Equatable, Sendable {
-    /// A cluster whose order this one continues.
-    package struct Era: Equatable, Sendable {
-        package let cluster: ClusterID
-        /// That of its backup. After `recover`, the last one that is known as decided.
-        package let lastSlot: UInt64
-    }
-    package let cluster: ClusterID
-    /// Oldest first.
-    package var eras: [Era] = []
-    package var holds: [Hold] = []
-
-    /// The cluster that has ordered a slot.
-    package func cluster(of slot: UInt64) -> ClusterID { eras.first { slot <= $0.lastSlot }?.cluster ?? cluster }
-    /// Whether this cluster's order contains, or will contain, that slot of a cluster.
-    package func continues(_ other: ClusterID, slot: UInt64) -> Bool {
-        other == cluster || eras.contains { $0.cluster == other && slot <= $0.lastSlot }
-    }
-}
-
 package final class FeedBoard: Sendable {
     private final class Posted: Sendable {
         let facts: FeedFacts

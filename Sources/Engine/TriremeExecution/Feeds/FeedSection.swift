@@ -177,7 +177,7 @@ struct FeedSectionReader {
             eras.append(FeedFacts.Era(cluster: try cluster(), lastSlot: try reader.read()))
         }
         // The snapshot is a backup that has founded this cluster. One that `recover` has written names its own era.
-        if writer != feeds.facts.cluster {
+        if writer != feeds.facts.cluster || !feeds.facts.history.isSettled {
             if eras.last?.cluster != writer { eras.append(FeedFacts.Era(cluster: writer, lastSlot: slot)) }
         }
         for _ in 0..<(try reader.read(UInt32.self)) { holds.append(try Hold(from: &reader)) }

@@ -1,6 +1,7 @@
 // Takes the events and commands of finished batches into their journals (PROTOCOL §17). The reactor's thread.
 import CTrireme
 import TriremeConfiguration
+import TriremeCore
 import TriremeRuntime
 import TriremeStateMachine
 
@@ -8,6 +9,8 @@ import TriremeStateMachine
 package struct FeedSettings {
     package var limits: Configuration.Feeds
     package var cluster: ClusterID
+    /// Whether positions name the history. Those of a shard do not, since routing clients find the shard by a position's cluster.
+    package var namesHistory: Bool = true
     /// Where consumers read; `nil`: the host makes one, without files.
     package var board: FeedBoard?
     /// Resumes the consumers that wait. It must not block.
@@ -18,6 +21,10 @@ package struct FeedSettings {
         self.limits = limits
         self.cluster = cluster
     }
+    package init(_ configuration: Configuration) {
+        self.init(configuration.feeds, cluster: configuration.clusterID)
+        namesHistory = configuration.share == nil
+    }
 }
 
 final class Feeds {
@@ -26,6 +33,7 @@ final class Feeds {
     let commands: Journal
     private let holds: HoldTable
     private let wake: @Sendable () -> Void
+    private let namesHistory: Bool
     private(set) var facts: FeedFacts
     @exclusivity(unchecked) private var emitted: UInt64 = 0
     /// The sum of the hashes of all events since the last restore, each with its place. Members compare it.
@@ -43,7 +51,7 @@ final class Feeds {
     init(_ settings: FeedSettings) {
         board = settings.board ?? FeedBoard(cluster: settings.cluster)
         holds = HoldTable(tell: settings.tell)
-        wake = settings.wake
+        (wake, namesHistory) = (settings.wake, settings.namesHistory)
         facts = FeedFacts(cluster: settings.cluster)
         events = Journal(
             .events, in: board.chunks(of: .events), limitBytes: settings.limits.eventBytes, holds: holds,
@@ -62,6 +70,12 @@ final class Feeds {
         counts.commandBytes = UInt64(commands.keptBytes + (commands.outlet?.fileBytes ?? 0))
         counts.isCopying = keeper?.isCopying == true
         return counts
+    }
+
+    func use(_ history: ClusterHistory) {
+        guard namesHistory else { return }
+        facts.history = history
+        board.post(facts)
     }
 
     // MARK: Files

@@ -72,6 +72,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         var recovered = RecoveredState(settings)
         var log = try openLog(&recovered)
         settings.generation = log.generation
+        application.use(history: log.history)
         if let covered = log.currentSnapshot?.members { recovered.core.recover(covered: covered.membership) }
         let total = log.snapshotDescription?.lengthBytes ?? 0
         // The directory is unlocked when the start fails.

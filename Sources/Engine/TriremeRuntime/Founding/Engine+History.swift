@@ -28,6 +28,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     private mutating func settle(_ record: HistoryRecord) {
         search = nil
         network.history = record.history.id
+        application.use(history: record.history)
         guard let generation = record.joiningAs else { return }
         if !core.recalling.mayHaveLostVows {
             note(

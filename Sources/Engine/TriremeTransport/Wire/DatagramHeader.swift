@@ -13,11 +13,9 @@ public struct DatagramCluster: Hashable, Sendable {
     }
 
     /// What the datagrams of one history of this cluster carry (PROTOCOL §9, founding). History 0 leaves the cluster's bits as they are.
-    ///
-    /// The high word gets a hash of the history, so another cluster's bits never pass for a history of this one.
     public func tagged(with history: UInt64) -> DatagramCluster {
-        let product: UInt64 = history &* 0x9E37_79B9_7F4A_7C15
-        return DatagramCluster(low: low ^ history, high: high ^ product ^ product >> 29)
+        let mask = ClusterHistory.mask(of: history)
+        return DatagramCluster(low: low ^ mask.low, high: high ^ mask.high)
     }
     /// The history in a datagram's bits; `nil` where they are those of another cluster.
     public func history(in found: DatagramCluster) -> UInt64? {
