@@ -28,8 +28,7 @@ final class FeedSender: Sendable {
     var byteCount: Int { state.withLock { $0.messages.count } }
 
     /// - Returns: for a start at the newest or the oldest entry, the position after which that is.
-    func subscribe(id: UInt64, to kind: FeedKind, from start: FeedStart, of replica: Replica, older: OlderClients?)
-        throws(Malformed)
+    func subscribe(id: UInt64, to kind: FeedKind, from start: FeedStart, of replica: Replica) throws(Malformed)
         -> FeedPosition?
     {
         guard state.withLock({ $0.tasks[id] == nil && $0.tasks.count < ClientProtocol.subscriptionsMaximum }) else {
@@ -37,9 +36,7 @@ final class FeedSender: Sendable {
                 "a connection has \(ClientProtocol.subscriptionsMaximum) subscriptions at most, each with an id of its own"
             )
         }
-        let (feed, origin) = replica.feed(kind, from: start) { (bytes, position, _) throws(TriremeError) in
-            InPlace(bytes: try older?.entry(bytes, of: kind, at: position) ?? bytes)
-        }
+        let (feed, origin) = replica.feed(kind, from: start) { bytes, _, _ in InPlace(bytes: bytes) }
         let request = TimeRequest(to: replica)
         let task = Task { await self.follow(feed, id: id, request) }
         state.withLock { $0.tasks[id] = (task, request) }

@@ -7,31 +7,22 @@ final class OlderClients: Sendable {
     /// Each is `nil` unless its type has added fields.
     private let replies: Grammar?
     private let answers: Grammar?
-    private let events: Grammar?
-    private let commands: Grammar?
 
     init(_ types: ServiceTypes) {
         func grammar(_ role: ServiceSchema.Role) -> Grammar? {
             let grammar = Grammar(types.schema[role], keepsRetired: true)
             return grammar.hasAdditions ? grammar : nil
         }
-        (self.types, replies, answers, events) = (types, grammar(.reply), grammar(.answer), grammar(.event))
-        commands = grammar(.command)
+        (self.types, replies, answers) = (types, grammar(.reply), grammar(.answer))
     }
 
     func grammar(of queue: RequestQueue) -> Grammar? { queue.isRead ? answers : queue == .commands ? replies : nil }
 
-    /// - Throws: at a command with an added field, which their typed layer would skip without a word. Another replica would say the same.
-    func entry(_ bytes: UnsafeRawBufferPointer, of kind: FeedKind, at position: FeedPosition) throws(TriremeError)
-        -> UnsafeRawBufferPointer
-    {
-        guard kind == .commands else { return events?.withoutAdditions(bytes) ?? bytes }
-        guard commands?.withoutAdditions(bytes).count ?? bytes.count < bytes.count else { return bytes }
-        throw TriremeError(
-            .invalidArgument,
-            "the command at \(position) has an added field, which this client's release of Trireme cannot read: upgrade the client"
-        )
-    }
+    /// Their typed layer skips an entry that it cannot decode, and a replica cannot tell which cases they know.
+    static let feedRefusal: TriremeError = TriremeError(
+        .invalidArgument,
+        "this client's release of Trireme compares no types, so it could skip entries of a typed service's feed: upgrade the client"
+    )
 
     /// Their typed layer reads these bytes as the refusal.
     func reply(for refusal: ServiceRefusal, in queue: RequestQueue) -> [UInt8] {

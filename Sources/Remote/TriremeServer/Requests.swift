@@ -101,12 +101,16 @@ final class Requests {
                 return false
             }
             connection.newSubscriptions += 1
+            guard connection.older == nil else {
+                connection.send(.subscriptionEnded(id: id, OlderClients.feedRefusal))
+                return true
+            }
             let feeds =
                 connection.feeds
                 ?? FeedSender { [mailbox, owner = connection.id] in mailbox.post { $0.touch(id: owner) } }
             connection.feeds = feeds
             // The client goes on after this position if the replica fails before the first entry.
-            if let newest = try feeds.subscribe(id: id, to: kind, from: start, of: replica, older: connection.older) {
+            if let newest = try feeds.subscribe(id: id, to: kind, from: start, of: replica) {
                 connection.send(.subscribed(id: id, after: newest))
             }
         case .hold(let request): try order(request, from: connection)

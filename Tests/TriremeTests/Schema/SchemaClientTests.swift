@@ -71,11 +71,11 @@ import TriremeClientProtocol
         await typed.close()
     }
 
-    @Test func anAuditorOfTheReleaseStopsAtAnAddedField() async throws {
+    @Test func aClientFromBeforeSchemasGetsNoTypedFeed() async throws {
         let cluster = TestCluster(members: 1, durability: .memory)
         cluster.configuration.feeds.commandBytes = 1 << 20
         let replica = try await cluster.found(Grown())[0]
-        for memo in [nil, "m", nil] { try await replica.submit(.book(account: 7, cents: 1, .eur, memo: memo)) }
+        try await replica.submit(.reset)
         _ = try cluster.settings(at: 0)
         let old = try BareConnection(port: cluster.listeners[0]!.port, version: 2)
         ClientMessage.subscribe(id: 1, .commands, .oldestKept).write(to: old.stream.output)
@@ -83,9 +83,9 @@ import TriremeClientProtocol
         _ = try await old.exchange { message in
             if case .entry = message { entries += 1 }
             if case .subscriptionEnded(_, let error) = message { end = error }
-            return end != nil || entries == 3
+            return end != nil || entries > 0
         }
-        #expect(entries == 1 && end?.message.contains("added field") == true)
+        #expect(entries == 0 && end?.message.contains("upgrade the client") == true)
     }
 
     @Test func aRetryOfARefusedCommandIsRefusedAndNotInDoubt() async throws {
