@@ -89,27 +89,33 @@ eventually 60 grep -q 'waits until all other keepers run' replica-0.log || die "
 # An ordinary keeper votes after 2 s.
 sleep 4
 ! grep -q '^found\|^applied' <(call 2 lease "$token" west) || die "an old copy has voted without the keeper that knows more"
+refuses 'has not voted' timeout 30 "$TRIREME" host add --address 127.0.0.1 --data 2
 start 1 cluster
 soon '^found east' call 0 lease "$token" west
 says 'is deleted' "$TRIREME" host registers --delete lease --data 0
-say "kept: a copied file does not vote before every keeper has answered"
+say "kept: a copy votes on neither the registers nor the directory before every keeper has answered"
 
 for host in 0 1 2; do kill_it $host; done
 for host in 0 1 2; do cp -a $host moved && rm -r $host && mv moved $host && start $host cluster; done
 soon '^found east' call 0 leader "$token" west
 say "kept: all hosts move to new disks at once"
 
-# The copy waits for a keeper that never returns. The warning's advice ends that.
-for host in 0 1 2; do may_stop $host; done
-kill_it 0
-kill_it 1
-cp 0/registers moved && mv moved 0/registers
-rm -r 1
-start 0 cluster
-eventually 60 grep -q 'run trireme host recover at this host' replica-0.log || die "host 0 does not say how to go on"
-start 1 cluster --format
-soon 'hosts had' "$TRIREME" host recover --data 0
-soon '^found east' call 0 leader "$token" west
+# The copy waits for a keeper whose votes never return. The warning's advice ends that.
+for lost in emptied dead; do
+    for host in 0 1 2; do may_stop $host; done
+    kill_it 0
+    kill_it 1
+    cp 0/registers moved && mv moved 0/registers
+    rm -r 1
+    : >replica-0.log
+    start 0 cluster
+    [ $lost = dead ] || start 1 cluster --format
+    eventually 60 grep -q 'run trireme host recover at this host' replica-0.log || die "host 0 does not say how to go on"
+    refuses 'has not voted' timeout 30 "$TRIREME" host add --address 127.0.0.1 --data 2
+    soon 'hosts had' "$TRIREME" host recover --data 0
+    soon '^found east' call 0 leader "$token" west
+    [ $lost = emptied ] || start 1 cluster --format
+done
 say "kept: a copy beside a lost keeper goes on after a recovery"
 
 may_stop 1

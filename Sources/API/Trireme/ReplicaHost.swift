@@ -117,6 +117,7 @@ package final class ReplicaHost: Sendable {
         let origin = DirectoryOrigin(in: dataDirectory, votes: "superblock")
         chosen.engine.core.isCopied = mayBeOldCopy && origin.isCopied
         if mayBeOldCopy, let keeping { chosen.onOldCopy = { keeping.noteOldCopy() } }
+        if let shard, let keeping { chosen.foundingPermit = { keeping.permit(toFound: shard) } }
         let place = "placement: \(chosen.placement.sentence), members through \(chosen.network.interface)"
         for warning in chosen.machineWarnings { log.tell(.warning(warning)) }
         chosen.engine.clients = ClientGateway.ports

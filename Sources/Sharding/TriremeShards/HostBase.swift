@@ -14,6 +14,7 @@ package final class HostBase: Sendable {
     let store: DirectoryStore
     let proposer: DirectoryProposer
     let registers: RegisterNode
+    let founding: FoundingWatch
     /// The start allows that this host has lost data, and it had no directory.
     private let mayRejoin: Bool
     /// Where the first directory that it has got knows another incarnation of it: the shards that the directory gave it then.
@@ -52,13 +53,15 @@ package final class HostBase: Sendable {
             in: dataDirectory,
             awaiting: configuration.durability == .disk ? plan.parts.map(\.shard).filter(directory.hasStarted) : [])
         let store = try DirectoryStore(
-            in: dataDirectory, file, registersOf: votes?.incarnation, isOldCopy: oldCopy.wasMarked)
+            in: dataDirectory, file, registersOf: votes?.incarnation, isOldCopy: oldCopy.wasMarked,
+            isCopied: registerFile.isCopied)
         if oldCopy.wasMarked { warn(HostKeepers.oldCopyWarning) }
         if store.hasLostRegisters {
             warn(
                 "registers: \(registerFile.path) is missing or damaged, so this host votes again once the other keepers have copied theirs to it"
             )
         }
+        let lostBefore: Set<Int> = try FoundingWatch.lostShards(in: dataDirectory)
         let network = try HostNetwork(configuration, host: host)
         let registers = RegisterNode(host: host, registerFile, records: votes?.records ?? [], store, network, oldCopy)
         let hosts = HostAdmission(
@@ -84,7 +87,8 @@ package final class HostBase: Sendable {
         }
         (id, self.configuration, self.dataDirectory) = (host, configuration, dataDirectory)
         (self.store, self.network, proposer) = (store, network, DirectoryProposer(host: host, store, network))
-        (self.registers, keepers) = (registers, HostKeepers(store, proposer, registers, network, oldCopy))
+        founding = FoundingWatch(in: dataDirectory, host: host, lost: lostBefore, store, proposer)
+        (self.registers, keepers) = (registers, HostKeepers(store, proposer, registers, network, oldCopy, founding))
         mayRejoin = (joins || format) && store.directory == nil
         supervisor = ShardSupervisor(directory, listeners: listeners, callersAreRemote: isDaemon)
         steering = ClientSteering(host: host, network, supervisor)
@@ -105,8 +109,7 @@ package final class HostBase: Sendable {
         guard mayRejoin, let directory = store.directory else { return nil }
         return lostShards.withLock { lost in
             if let found = lost { return found }
-            let isLost = directory.records.hosts[id]?.incarnation.map { $0 != store.incarnation } == true
-            lost = .some(isLost ? directory.shards(of: id) : nil)
+            lost = .some(founding.hasLostData(by: directory) ? directory.shards(of: id) : nil)
             return lost ?? nil
         }
     }

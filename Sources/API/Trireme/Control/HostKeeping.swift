@@ -18,6 +18,9 @@ package protocol HostKeeping: Sendable {
     func watch(_ board: ReportBoard?, ofShard shard: Int)
     /// A replica has found that its members remember more of it than the host's disk has. It may be called many times.
     func noteOldCopy()
+
+    /// For a replica whose directory is new. It does not block.
+    func permit(toFound shard: Int) -> FoundingPermit
 }
 
 /// How the keepers fare, by what one host knows. Other releases read it: add only optional fields.

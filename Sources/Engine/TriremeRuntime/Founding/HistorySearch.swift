@@ -27,6 +27,8 @@ final class HistorySearch {
     /// The last message of each member, and when it came.
     private var heard: [ReplicaID: (message: FoundingMessage, at: UInt64)] = [:]
     private var toldObstacle: Sentence?
+    private var askHost: () -> FoundingPermit = { .granted }
+    private var permit: FoundingPermit = .granted
 
     /// The owner stores this record, and then calls ``noteStored()``. It does not change in between.
     private(set) var unstored: HistoryRecord?
@@ -44,6 +46,9 @@ final class HistorySearch {
         HistoryAgreement(stored: stored, me: core.me, founders: core.members, base: base, nonce: max(1, random.next()))
     }
 
+    /// Call it before the first turn. The search repeats the question until it is answered.
+    func require(_ askHost: @escaping () -> FoundingPermit) { (self.askHost, permit) = (askHost, .pending("")) }
+
     var isJoining: Bool { agreement.stored.stage == .joining || agreement.existing != nil }
     var dueAt: UInt64 { joiningAs == nil ? min(sendAt, inquiry?.dueAt ?? .max) : sendAt }
 
@@ -57,7 +62,7 @@ final class HistorySearch {
             agreement.noteHistory(network.lastHistory)
         } else if let message = FoundingMessage.decode(body) {
             heard[member] = (message, now)
-            if agreement.take(message, from: member) { sendAt = now }
+            if permit == .granted || message.history.isSettled, agreement.take(message, from: member) { sendAt = now }
         }
         guard agreement.isDecided else { return }
         network.history = agreement.existing ?? agreement.wanted.id
@@ -77,7 +82,8 @@ final class HistorySearch {
     ) {
         let waited: UInt64 = now - (startedAt ?? now)
         startedAt = startedAt ?? now
-        if waited >= configuration.timing.listenNanoseconds { agreement.noteSilence() }
+        if case .pending = permit, now >= sendAt { reviewPermit() }
+        if permit == .granted, waited >= configuration.timing.listenNanoseconds { agreement.noteSilence() }
         if joiningAs == nil {
             joiningAs = inquiry?.turn(others: others, now: now, wallClock: wallClock, network: &network)
             if joiningAs != nil, inquiry?.hasFoundLife == false { searchAgain(network: &network) }
@@ -87,7 +93,9 @@ final class HistorySearch {
         guard now >= sendAt else { return }
         sendAt = now + Self.repeatNanoseconds
         guard !agreement.isDecided else { return }
-        for member in others { network.send(.founding, to: member) { agreement.message(to: member).encode(into: &$0) } }
+        for member in others where permit == .granted || isJoining {
+            network.send(.founding, to: member) { agreement.message(to: member).encode(into: &$0) }
+        }
         if waited >= Self.noticeNanoseconds { tellWait(others: others, now: now, tally: &tally) }
     }
 
@@ -98,6 +106,16 @@ final class HistorySearch {
         agreement.noteStored(record.history)
         sendAt = 0
         return nil
+    }
+
+    private func reviewPermit() {
+        guard unstored == nil, !agreement.isDecided else { return }
+        permit = askHost()
+        guard case .denied = permit, agreement.stored.stage != .joining else { return }
+        let joining = ClusterHistory(.joining)
+        (unstored, agreement) = (
+            HistoryRecord(history: joining), Self.agreement(from: joining, configuration, base, &random)
+        )
     }
 
     /// The history that was heard has no member any more.
@@ -121,10 +139,14 @@ final class HistorySearch {
         let silent = MemberSet(others.members.filter { recent[ReplicaID($0)] == nil })
         let unfit = MemberSet(recent.filter { $1.history.stage == .joining || $1.base != base }.map(\.key.index))
         let obstacle: Sentence
-        if isJoining {
+        if case .denied(let reason) = permit {
+            obstacle = reason
+        } else if isJoining {
             obstacle =
                 "join: no member with data answers, so this replica waits. Start the other members. If the cluster has never run, stop this "
                 + "replica, and empty its directory. Then \(.run) \(.restore) there if the clusterID is from a backup, and else start with \(.format)"
+        } else if case .pending(let reason) = permit {
+            obstacle = reason
         } else if !unfit.isEmpty {
             obstacle =
                 "founding: \(unfit.words) cannot found the cluster with this replica. Either all founders start empty with \(.format), or all are "

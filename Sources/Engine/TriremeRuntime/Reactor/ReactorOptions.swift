@@ -46,6 +46,8 @@ public struct ReactorOptions: Sendable {
     package var beforeVoting: @Sendable () -> String? = { nil }
     /// Called on the reactor's thread before each report, and at the end, once the members have shown the data directory to be an old copy.
     package var onOldCopy: @Sendable () -> Void = {}
+    /// Called on the reactor's thread while a new directory has no history. It must not block.
+    package var foundingPermit: @Sendable () -> FoundingPermit = { .granted }
 
     public init(
         engine: EngineSettings, network: UDPNetworkOptions, identity: LogIdentity, geometry: LogGeometry,

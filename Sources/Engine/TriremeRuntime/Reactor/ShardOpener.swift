@@ -92,13 +92,15 @@ final class ShardOpener {
         settings.windowBatches = min(settings.windowBatches, settings.unacknowledgedBatches)
         var restoredBytes: UInt64 = 0
         do {
-            return try Engine.open(
+            let engine = try Engine<Device, UDPNetwork>.open(
                 settings, network: network, pool: pool, application: neighbours.application,
                 gateway: neighbours.gateway,
                 restored: { (bytes, total) throws(StorageError) in
                     restoredBytes += UInt64(bytes)
                     try advance(StartProgress(readBytes: restoredBytes, snapshotBytes: total))
                 }, openLog: openLog)
+            engine.search?.require(options.foundingPermit)
+            return engine
         } catch let error as StorageError {
             throw RuntimeError(error)
         } catch {

@@ -230,6 +230,11 @@ package final class Steward: Sendable {
         case .foundDirectory: break
         case .enrol, .takeAdditions:
             let (file, own, incarnation) = (base.store.file, base.configuration.member(id), base.store.incarnation)
+            if duty == .enrol {
+                try await awayFromTasks { [base] in
+                    Result { () throws(TriremeError) in try base.founding.storeLoss(by: directory) }
+                }.get()
+            }
             try await proposer.change { directory in
                 if duty == .enrol, let own { directory.enrol(own, incarnation: incarnation) }
                 if duty == .takeAdditions, directory.contradiction(in: file) == nil {

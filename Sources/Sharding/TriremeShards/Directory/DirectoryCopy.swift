@@ -30,6 +30,8 @@ package struct DirectoryBallot: Sendable, Comparable {
     let salt: UInt64
 
     package init(round: UInt64, salt: UInt64) { (self.round, self.salt) = (round, salt) }
+    /// No proposal has it.
+    package static var lowest: DirectoryBallot { DirectoryBallot(round: 0, salt: 0) }
     package static func < (a: Self, b: Self) -> Bool { (a.round, a.salt) < (b.round, b.salt) }
 }
 
@@ -64,6 +66,17 @@ package struct DirectoryCopy: Sendable, Equatable {
         case .accept(let base, let ballot, let proposed):
             if let refusal = refusal(after: base) { return refusal }
             return acceptor.accept(ballot, proposed).map(DirectoryAnswer.outbid) ?? .accepted(incarnation: incarnation)
+        }
+    }
+
+    /// Whether the answer would be a new promise or a vote on which a proposal can rely. The first version does not count, since it needs all hosts.
+    package func wouldBind(_ question: DirectoryQuestion) -> Bool {
+        var trial = acceptor
+        switch question {
+        case .prepare(let base, let ballot):
+            return base == version && base > 0 && ballot > .lowest && trial.promise(ballot) == nil && trial != acceptor
+        case .accept(let base, _, _): return base == version && base > 0
+        case .fetch, .learn, .survey: return false
         }
     }
 

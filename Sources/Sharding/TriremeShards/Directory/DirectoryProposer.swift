@@ -59,24 +59,26 @@ final class DirectoryProposer: Sendable {
         return store.directory ?? known
     }
 
-    /// Returns the newest version, and those of its keepers that vote; `nil` without a directory.
-    func callRoll(besides absent: Int, attempts: Int = 3) async -> (Directory.Records, Set<Keeper>)? {
+    /// Asks the keepers of the newest version; `nil` without a directory.
+    func callRoll(besides absent: Int, attempts: Int = 3) async -> DirectoryRoll? {
         guard let known = store.directory else { return nil }
         let hosts: [Int] = known.records.keepers.map(\.host).filter { $0 != absent && network.health(of: $0) != .dead }
         func prepare(_ ballot: DirectoryBallot, at hosts: [Int]) -> AsyncStream<(Int, DirectoryAnswer)> {
             ask(hosts, .prepare(after: known.version, ballot), after: known)
         }
-        var voters: Set<Keeper> = []
+        var roll = DirectoryRoll(of: known.records)
         // Only a promise names an incarnation. One for the lowest ballot, or for the keeper's own, outbids no proposal.
-        for await (other, first) in prepare(DirectoryBallot(round: 0, salt: 0), at: hosts) {
-            var answer: DirectoryAnswer = first
+        for await (other, first) in prepare(.lowest, at: hosts) {
+            var (answer, promised): (DirectoryAnswer, DirectoryBallot) = (first, .lowest)
             if case .outbid(let ballot) = first {
-                for await (_, next) in prepare(ballot, at: [other]) { answer = next }
+                for await (_, next) in prepare(ballot, at: [other]) { (answer, promised) = (next, ballot) }
             }
-            if case .promise(let number, _) = answer { voters.insert(Keeper(host: other, number: number)) }
+            if case .promise(let number, let vote) = answer {
+                roll.note(Keeper(host: other, number: number), promised: promised, vote)
+            }
             if case .newer(let decided) = answer { await store.learn(decided) }
         }
-        guard store.directory?.version != known.version, attempts > 1 else { return (known.records, voters) }
+        guard store.directory?.version != known.version, attempts > 1 else { return roll }
         return await callRoll(besides: absent, attempts: attempts - 1)
     }
 
@@ -248,12 +250,15 @@ final class DirectoryProposer: Sendable {
         }
     }
 
-    func fetch(from hosts: [Int]) async {
+    /// Returns those that have nothing newer.
+    @discardableResult func fetch(from hosts: [Int]) async -> [Int] {
         let others = hosts.filter { $0 != host && (hosts.count == 1 || network.health(of: $0) != .dead) }
-        for await case (_, .newer(let decided)) in ask(others, .fetch(after: store.directory?.version ?? 0), after: nil)
-        {
-            await store.learn(decided)
+        var lacking: [Int] = []
+        for await (other, answer) in ask(others, .fetch(after: store.directory?.version ?? 0), after: nil) {
+            if case .newer(let decided) = answer { await store.learn(decided) }
+            if case .upToDate = answer { lacking.append(other) }
         }
+        return lacking
     }
 
     /// The answers as they come. A host that is behind gets `base` first.

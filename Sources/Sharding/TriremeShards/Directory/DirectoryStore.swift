@@ -14,6 +14,8 @@ final class DirectoryStore: Sendable {
         var copy: DirectoryCopy
         var file: Configuration
         var isStored: Bool
+        /// The file was copied, and may lack votes. The host casts none until it has those of all other keepers ◆.
+        var isCopied: Bool
         var waiting: Int = 0
         var isStopped: Bool = false
         var onChange: @Sendable (Directory) -> Void = { _ in }
@@ -28,7 +30,9 @@ final class DirectoryStore: Sendable {
     /// Call it with the data directory locked.
     ///
     /// - Parameter registersOf: the incarnation whose registers the host has found.
-    init(in dataDirectory: String, _ file: Configuration, registersOf: UInt64?, isOldCopy: Bool) throws(TriremeError) {
+    init(in dataDirectory: String, _ file: Configuration, registersOf: UInt64?, isOldCopy: Bool, isCopied: Bool)
+        throws(TriremeError)
+    {
         stored = DirectoryFile(in: dataDirectory, of: file.clusterID)
         let found = try stored.read()
         var copy = DirectoryCopy(incarnation: .random(in: .min ... .max))
@@ -40,7 +44,8 @@ final class DirectoryStore: Sendable {
             copy.learn(known)
         }
         hasLostRegisters = keepers?.present.contains { $0.number == found?.incarnation } == true
-        state = Mutex(State(copy: copy, file: file, isStored: copy.incarnation == found?.incarnation))
+        let isStored: Bool = copy.incarnation == found?.incarnation
+        state = Mutex(State(copy: copy, file: file, isStored: isStored, isCopied: isCopied && isStored))
     }
 
     var isStored: Bool { state.withLock { $0.isStored } }
@@ -71,7 +76,25 @@ final class DirectoryStore: Sendable {
         guard hasRoom else { return }
         queue.async { [self] in
             defer { state.withLock { $0.waiting -= 1 } }
-            if let question = try? Self.questions.decode(bytes) { reply(Self.answers.encode(answerNow(question))) }
+            guard let question = try? Self.questions.decode(bytes) else { return }
+            let mustWait: Bool = state.withLock { $0.isCopied && $0.copy.wouldBind(question) }
+            reply(Self.answers.encode(mustWait ? .unable("its data directory is a copy") : answerNow(question)))
+        }
+    }
+
+    /// Lets a copied file vote, once it has stored what all other keepers have. Returns whether it may vote.
+    func repairCopy(by roll: DirectoryRoll) async -> Bool {
+        await withCheckedContinuation { caller in
+            queue.async { [self] in
+                let isRepaired: Bool = roll.repairs.allSatisfy {
+                    switch answerNow($0) {
+                    case .accepted, .promise, .outbid: true
+                    default: false
+                    }
+                }
+                if isRepaired { state.withLock { $0.isCopied = false } }
+                caller.resume(returning: isRepaired)
+            }
         }
     }
 

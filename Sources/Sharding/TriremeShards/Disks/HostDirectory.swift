@@ -88,7 +88,8 @@ package final class HostDirectory: Sendable {
         let hasRun = entries.contains { $0.shard == shard && $0.stage == .started }
         // An empty directory beside shards that have run may be a disk that is not mounted.
         let isFounding = entries.contains { $0.shard == shard && $0.stage == .founding }
-        if format, isFounding { return .format }
+        // ◆ A restored cluster never begins empty. Only the cluster's ID has that mark, so the shard's replica cannot know.
+        if format, isFounding { return identity.beginsWithBackup ? .join : .format }
         if !hasRun, let refusal = identity.refusalOfEmptyStart(at: directory) {
             throw TriremeError(.dataDirectory, "\(refusal)")
         }

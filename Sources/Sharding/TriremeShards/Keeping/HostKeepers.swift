@@ -6,10 +6,11 @@ package final class HostKeepers: HostKeeping {
     static let oldCopyWarning: String =
         "directory: a replica has found this host's data to be an old copy. So the host distrusts its votes on the directory and the registers too, until the other keepers have replaced them"
     private static let copyWarning: String =
-        "registers: this host's data directory was copied or moved, and an old copy must not vote. So it waits until all other keepers run. If one has lost its data, run trireme host recover at this host"
+        "directory: this host's data was copied or moved, and an old copy must not vote on the directory or the registers. So it waits until all other keepers run. If one is lost, or has lost its data, run trireme host recover at this host"
     /// Where the others seem enough, they may be copies too.
     private static let copyWarningDelay: Duration = .seconds(10)
 
+    private let founding: FoundingWatch
     private let store: DirectoryStore
     private let proposer: DirectoryProposer
     private let registers: RegisterNode
@@ -21,11 +22,13 @@ package final class HostKeepers: HostKeeping {
 
     init(
         _ store: DirectoryStore, _ proposer: DirectoryProposer, _ registers: RegisterNode, _ network: HostNetwork,
-        _ oldCopy: OldCopyWatch
+        _ oldCopy: OldCopyWatch, _ founding: FoundingWatch
     ) {
         (self.store, self.proposer, self.registers) = (store, proposer, registers)
-        (self.network, self.oldCopy) = (network, oldCopy)
+        (self.network, self.oldCopy, self.founding) = (network, oldCopy, founding)
     }
+
+    package func permit(toFound shard: Int) -> FoundingPermit { founding.permit(toFound: shard) }
 
     // MARK: The verdict
 
@@ -50,15 +53,15 @@ package final class HostKeepers: HostKeeping {
 
     /// Asks the other keepers whether they vote.
     func refusalToStop(host: Int) async -> String? {
-        guard let (newest, directoryVoters) = await proposer.callRoll(besides: host) else { return nil }
-        var (records, registerVoters) = (newest, Set<Keeper>())
+        guard let answers = await proposer.callRoll(besides: host) else { return nil }
+        var (records, registerVoters) = (answers.records, Set<Keeper>())
         if let known = records.registers {
             guard let roll = try? await registers.callRoll(of: known, besides: host) else {
                 return "this host is ending: ask another one"
             }
             (records.registers, registerVoters) = roll
         }
-        return KeeperVerdict(records, directoryVoters: directoryVoters, registerVoters: registerVoters)
+        return KeeperVerdict(records, directoryVoters: answers.voters, registerVoters: registerVoters)
             .refusalToStop(host: host)
     }
 
@@ -97,25 +100,16 @@ package final class HostKeepers: HostKeeping {
         let me: Keeper = registers.me
         // This host's copy of the directory is as old as its votes, so it may name too few keepers.
         await proposer.fetch(from: store.directory?.layout.members.prefix(16).map(\.id) ?? [])
-        guard let (records, voters) = await proposer.callRoll(besides: me.host) else { return }
-        let answered: Set<Int> = Set(voters.map(\.host) + [me.host])
-        let allRun: Bool = records.keepers.allSatisfy { answered.contains($0.host) }
+        guard let roll = await proposer.callRoll(besides: me.host) else { return }
+        let (records, allRun) = (roll.records, roll.hasAllKeepers(besides: me.host))
         let isCopied: Bool = registers.doubt.withLock {
             $0.note(allKeepersRun: allRun)
             return $0.isCopied
         }
+        if isCopied { guard allRun, await store.repairCopy(by: roll) else { return } }
         if let keepers = records.registers, !keepers.isGathering, keepers.quorum.contains(me) {
-            // The others may be copies too. An only keeper has nobody to ask.
-            if isCopied, allRun {
-                guard (try? await registers.spread(keepers, asksOwnKeeper: true, needsAll: true)) != nil else { return }
-            } else if keepers.quorum.isMet(by: (keepers.present + keepers.next).filter { $0 != me }) {
-                guard await spread(keepers, majority(in: records)) else { return }
-            } else if isCopied {
-                return
-            }
-        } else if !KeeperQuorum(majoritiesOf: [records.keepers]).isMet(
-            by: isCopied && !allRun ? voters : voters.union([me]))
-        {
+            guard await spread(keepers, isCopied: isCopied, majority(in: records)) else { return }
+        } else if !KeeperQuorum(majoritiesOf: [records.keepers]).isMet(by: roll.voters.union([me])) {
             return
         }
         registers.doubt.withLock { $0.close() }
@@ -123,7 +117,13 @@ package final class HostKeepers: HostKeeping {
     }
 
     /// Returns whether the other keepers have every value. While they are too few, this host at least takes what they have.
-    private func spread(_ keepers: RegisterKeepers, _ majority: RestartDoubt.Majority) async -> Bool {
+    private func spread(_ keepers: RegisterKeepers, isCopied: Bool, _ majority: RestartDoubt.Majority) async -> Bool {
+        // The others may be copies too, so a copy first tries all of them. The registers may still have a keeper that is lost.
+        if isCopied, (try? await registers.spread(keepers, asksOwnKeeper: true, needsAll: true)) != nil { return true }
+        // An only keeper has nobody to ask.
+        guard keepers.quorum.isMet(by: (keepers.present + keepers.next).filter { $0 != registers.me }) else {
+            return !isCopied
+        }
         let needsOwn: Bool = majority == .onlyWithThisHost
         guard majority != .none, !needsOwn || !registers.doubt.withLock({ $0.hasCaughtUp || $0.isCopied })
         else { return false }
