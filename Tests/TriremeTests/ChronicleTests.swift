@@ -130,7 +130,7 @@ private func wellReport() -> ReplicaReport {
         report.versions.machine = 3
         #expect(
             lines(report).map(\.text) == [
-                "level: the cluster has level 2, version 3 of the state machine from now on; earlier releases do not start here any more"
+                "level: the cluster has level 2, version 3 of the state machine from now on; releases that lack it do not start here any more"
             ])
         #expect(lines(report).isEmpty)
     }

@@ -55,7 +55,7 @@ public enum Alarm: Hashable, Sendable {
         case .otherHistory(let member):
             return
                 "member: replica \(member) has another history: the cluster was founded twice with this clusterID. Both sides keep their data, and drop each other's "
-                + "datagrams. Decide whose data stay. Move the other members' directories aside, and start those again with \(.format) or \(.join)"
+                + "datagrams. Decide whose data stay. Move the other members' directories aside, and start those once with \(.join)"
         case .fault(let member) where report.members[member].fault == .fullLog:
             return
                 "log: \(Self.name(member, report)) takes no commands, since its log is full; check whether its disk is full or stalls, and whether its snapshots fail; otherwise raise \(.segments)"

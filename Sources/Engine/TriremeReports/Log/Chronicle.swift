@@ -344,7 +344,7 @@ public struct Chronicle {
         guard let last, report.versions != last.versions else { return }
         let refused =
             report.versions.compresses
-            ? "earlier releases, and builds without the trait Compression," : "earlier releases"
+            ? "releases that lack it, and builds without the trait Compression," : "releases that lack it"
         say(
             .versions, now,
             .info("level: the cluster has \(report.versions) from now on; \(refused) do not start here any more"))

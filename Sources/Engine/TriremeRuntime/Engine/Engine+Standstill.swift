@@ -78,7 +78,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         guard progress.standstill != nil else { return }
         progress.standstill = nil
         gateway.tell(standstill: nil)
-        note("clients are served again")
+        if !loss.isStopped { note("clients are served again") }
     }
 
     /// A decision takes up to four durable writes.

@@ -358,7 +358,8 @@ public enum Readiness: UInt64, Sendable, CaseIterable {
         case .hung: "it has not reported for 2 s: its process is stopped or hangs"
         case .stuck: Standstill.stuck.sentence
         case .snapshotFails: Standstill.snapshotFails.sentence
-        case .founding: "its directory is new, and a cluster begins only when all founders run: start the others"
+        case .founding:
+            "its directory is new, and a cluster begins only when all founders run with the same first state; its log says who does not"
         case .joining: "its directory is new, and it waits for a member that has the cluster's data"
         case .copied:
             "its directory was copied or moved, so it asks every voter whether the copy is old; its log says who is silent"
