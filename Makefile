@@ -17,7 +17,7 @@ TYPED_PYTHON += $(wildcard Benchmarks/peers/*.py Clients/Python/*.py Clients/Pyt
 TYPED_PYTHON += Benchmarks/network/overload.py Benchmarks/rocksdb/large.py Tests/Mutants/compiles.py $(wildcard Tests/Compatibility/*.py)
 SHELL_SCRIPTS = $$(Tests/files -z | xargs -0 grep -lsE '^\#!.*bash') $$(Tests/files '*.sh')
 # Suites whose code runs in several threads.
-THREADED := TriremeTests\.|TriremeAdminTests|ByzantineReplicaTests|RespPortTests|LocalServerTests|TriremeTransportTests|TriremeBenchTests|RingDeviceTests
+THREADED := TriremeTests\.|TriremeAdminTests|Byzantine(Replica|Founding)Tests|RespPortTests|LocalServerTests|TriremeTransportTests|TriremeBenchTests|RingDeviceTests
 THREADED_TARGETS := TriremeTests $(foreach name,Admin Bench Byzantine Service Storage Transport,Trireme$(name)Tests)
 # Suites that take seconds in a debug build.
 QUICK := TriremeWireTests|TriremeCLITests|TriremeTuningTests|TriremeBenchTests|TriremeRuntimeTests|TriremeTransportTests|Section|CodecTests|TranscriptTests
@@ -99,7 +99,7 @@ quick: setup
 # All at once, the slowed tests would run into their timeouts.
 FEW_AT_ONCE := SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH=6
 # All tests of a process share a few threads, and some block theirs for seconds. The tasks of these suites would wait until their timeouts.
-APART := ShardHostTests|ByzantineReplicaTests
+APART := ShardHostTests|Byzantine(Replica|Founding)Tests
 UNDER_THREAD = $(FEW_AT_ONCE) TSAN_OPTIONS="allocator_may_return_null=1 suppressions=$(CURDIR)/Tests/thread-sanitizer.txt" \
   .build_thread/release/triremePackageTests.xctest --testing-library swift-testing --skip 'FaultTests|FirstCommandAtOnce|SwapsItsDictionary|everyAllocationIsCounted'
 # A digest is so slow here that replicas compare one only every few minutes, and SwapsItsDictionary waits for that.
