@@ -74,8 +74,8 @@ import Trireme
         #expect(try await replica.submit(Misbehaving.command(.replyBytes, 50)).first == 2)
     }
 
-    @Test func tooFewArePaddedAndLogged() async throws {
-        let (replica, lines) = try await start(.fused)
+    @Test func tooFewArePaddedAndLoggedUnlessStrict() async throws {
+        let (replica, lines) = try await start(.fused) { $0.strictReplies = false }
         var client = try replica.client()
         #expect(try client.outcomes(ofBatch: batch(.skipReply)) == ["0", "2", "3", "empty"])
         replica.stop()
@@ -83,14 +83,14 @@ import Trireme
     }
 
     @Test(arguments: [Configuration.Execution.fused, .split, .partitions])
-    func tooFewFailTheBatchWhenStrict(execution: Configuration.Execution) async throws {
-        let (replica, _) = try await start(execution) { $0.strictReplies = true }
+    func tooFewFailTheBatch(execution: Configuration.Execution) async throws {
+        let (replica, _) = try await start(execution)
         var client = try replica.client()
         #expect(try client.outcomes(ofBatch: batch(.skipReply)) == failed(execution))
     }
 
     @Test func aServiceWithoutRepliesMakesNoMistake() async throws {
-        let (replica, lines) = try await start(.fused) { $0.strictReplies = true }
+        let (replica, lines) = try await start(.fused)
         var client = try replica.client()
         #expect(try client.outcomes(ofBatch: [Misbehaving.command(.skipReply)]) == ["empty"])
         replica.stop()

@@ -275,9 +275,9 @@ public struct Configuration: Sendable, Equatable {
     public var placement: ThreadPlacement = .automatic
     /// From `--placement`. It takes the place of ``placement`` and ``pollMicroseconds``.
     package var profile: PlacementProfile?
-    /// Whether a batch's commands fail with `outcomeUnknown` where the state machine finishes some of their replies and not all. Otherwise the
-    /// last ones get empty replies, and the replica logs it.
-    public var strictReplies: Bool = false
+    /// Whether a batch's commands fail with `outcomeUnknown` where the state machine finishes some of their replies and not all. Turn it
+    /// off only for a state machine that skips nothing but a batch's last replies, which are then empty.
+    public var strictReplies: Bool = true
     /// Most bytes of one reply, up to 2 GiB. A command with a larger one is executed, and fails with `outcomeUnknown`.
     public var maximumReplyBytes: Int = Configuration.defaultMaximumReplyBytes
     /// Memory for replies that their clients have not taken yet, 16 at least. Reads and further commands wait long before it is spent. If the

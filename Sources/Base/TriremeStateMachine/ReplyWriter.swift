@@ -7,7 +7,7 @@ import Glibc
 /// ``finish()``). Replies find their commands by their count alone, so one that is skipped gives all later ones to the wrong clients:
 ///
 /// - Commands at the end of a batch that got no reply get an empty one, so a service without replies calls nothing at all. Where a batch has
-///   some replies and not all, the replica logs it; with `Configuration.strictReplies` the batch's commands fail.
+///   some replies and not all, the replica logs it, and the batch's commands fail.
 /// - More replies than commands fail the batch's commands.
 /// - A reply beyond `Configuration.maximumReplyBytes` fails its command. So does a long one while `Configuration.replyBudgetMebibytes` is spent.
 ///

@@ -17,7 +17,7 @@ package final class ReplyRules: Sendable {
     private let quietUntil = Mutex(InlineArray<4, UInt64>(repeating: 0))
 
     package init(
-        maximumBytes: Int = Configuration.defaultMaximumReplyBytes, isStrict: Bool = false, budget: ReplyBudget? = nil,
+        maximumBytes: Int = Configuration.defaultMaximumReplyBytes, isStrict: Bool = true, budget: ReplyBudget? = nil,
         tell: @escaping @Sendable (LogLine) -> Void = { _ in }
     ) {
         self.maximumBytes = maximumBytes

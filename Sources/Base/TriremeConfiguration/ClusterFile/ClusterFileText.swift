@@ -127,7 +127,7 @@ package enum ClusterFileText {
         if configuration.allowMemoryFileSystem {
             all.append(.init(name: "allowMemoryFileSystem", value: .bool(true)))
         }
-        if configuration.strictReplies { all.append(.init(name: "strictReplies", value: .bool(true))) }
+        if !configuration.strictReplies { all.append(.init(name: "strictReplies", value: .bool(false))) }
         if configuration.placement == .unpinned { all.append(.init(name: "pinThreads", value: .bool(false))) }
         if configuration.isOperable { all.append(.init(name: "operable", value: .bool(true))) }
         if let keyFile = configuration.keyFile { all.append(.init(name: "keyFile", value: .string(keyFile))) }
