@@ -53,7 +53,7 @@ public struct RemoteShardedService<Service: ShardedService>: ServiceEndpoint {
     /// Asks several shards the same query, and folds their answers. It works as `ServiceHost.view` does.
     public func view<Value>(
         _ query: Service.Query, of shards: [Int]? = nil, atLeast positions: [Int: CommandPosition] = [:],
-        strength: ReadStrength = .local, timeout: Duration = .seconds(10), into initial: Value,
+        strength: ReadStrength = .linearizable, timeout: Duration = .seconds(10), into initial: Value,
         _ fold: (inout Value, _ shard: Int, Service.Answer) -> Void
     ) async throws(TriremeError) -> ShardView<Value> {
         try await router.view(query, of: shards, atLeast: positions, strength, timeout: timeout, into: initial, fold)

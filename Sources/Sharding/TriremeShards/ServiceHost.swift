@@ -147,19 +147,20 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
         try await router.query(query, strength, timeout: timeout)
     }
 
-    /// Asks several shards the same query, and folds their answers. A shard with a replica on this host answers without the network.
+    /// Asks several shards the same query, and folds their answers.
     ///
-    /// The answers belong to no common moment, and may be stale. So the fold should converge, as that of a CRDT does.
+    /// The answers belong to no common moment. So the fold should converge, as that of a CRDT does.
     ///
     /// - Parameters:
     ///   - shards: `nil` for all.
     ///   - positions: those of an earlier view or of own commands. The view then shows at least as much.
-    ///   - strength: with `.linearizable` the view has every command that was acknowledged before it began. It then waits for each shard's quorum.
+    ///   - strength: by default the view has every command that was acknowledged before it began, so it waits for each shard's quorum.
+    ///     With `.local` a shard with a replica on this host answers without the network, and may be stale.
     ///   - fold: gets each shard's answer once, in the order of the shards' numbers.
     /// - Throws: the error of a shard that does not answer; `invalidArgument` for a `MovableService`.
     public func view<Value>(
         _ query: Service.Query, of shards: [Int]? = nil, atLeast positions: [Int: CommandPosition] = [:],
-        strength: ReadStrength = .local, timeout: Duration = .seconds(10), into initial: Value,
+        strength: ReadStrength = .linearizable, timeout: Duration = .seconds(10), into initial: Value,
         _ fold: (inout Value, _ shard: Int, Service.Answer) -> Void
     ) async throws(TriremeError) -> ShardView<Value> {
         try await router.view(

@@ -28,7 +28,7 @@ enum ShardExamples {
     }
 
     static func fold(_ host: ServiceHost<Bank>, positions: inout [Int: CommandPosition]) async throws -> Int {
-        let view = try await host.view(7, atLeast: positions, into: 0) { sum, _, share in sum += share }
+        let view = try await host.view(7, atLeast: positions, strength: .local, into: 0) { $0 += $2 }
         positions = view.positions
         return view.value
     }

@@ -34,12 +34,24 @@ extension ShardHostTests {
             for positions in [[0: ahead], [7: position]] {
                 #expect(
                     await thrown {
-                        try await host.view(1, atLeast: positions, timeout: .seconds(1), into: 0) { _, _, _ in }
+                        try await host.view(1, atLeast: positions, strength: .local, timeout: .seconds(1), into: 0) {
+                            _, _, _ in
+                        }
                     } != nil)
             }
             other.stop()
             let error = await thrown { try await host.view(1, timeout: .milliseconds(300), into: 0) { _, _, _ in } }
             #expect(error?.message.contains("shard 2") == true && error?.message.contains("no learner") == true)
+        }
+
+        @Test func aHostWithoutItsQuorumGivesOnlyALocalView() async throws {
+            let cluster = try Hosts(3, shards: [[0, 1, 2]])
+            let hosts = try await cluster.found(Total())
+            try await hosts[0].submit(5)
+            for host in hosts[1...] { host.stop() }
+            let error = await thrown { try await hosts[0].view(1, timeout: .milliseconds(100), into: 0) { $0 += $2 } }
+            #expect(error?.code == .unavailable)
+            #expect(try await hosts[0].view(1, strength: .local, into: 0) { $0 += $2 }.value == 5)
         }
 
         @Test func rangesThatMayMoveHaveNoView() async throws {

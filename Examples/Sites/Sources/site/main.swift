@@ -32,7 +32,7 @@ let (host, own): (ServiceHost<Site>, Int) = await start(CommandLine.arguments)
 var positions: [Int: CommandPosition] = [:]
 
 @MainActor func view(_ element: String?) async throws -> Whole {
-    let view = try await host.view(element, atLeast: positions, timeout: .seconds(2), into: Whole()) {
+    let view = try await host.view(element, atLeast: positions, strength: .local, timeout: .seconds(2), into: Whole()) {
         @Sendable whole, shard, share in whole.fold(share, of: shard)
     }
     positions = view.positions
