@@ -167,6 +167,16 @@ class BlockingTests(Case):
         events = self.client.subscribe(self.before.position)
         self.assertEqual(next(events).session, next(events).session)
 
+    def test_waiting_commands_do_not_pass_one_that_an_ended_session_refuses(self) -> None:
+        with trireme.Client(Settings(ADDRESS, outstanding=1, session_idle=1)) as client:
+            before = total(client.submit(add(0)))
+            with replica_stopped():
+                time.sleep(1.3)
+            with self.assertRaises(trireme.BatchError) as caught:
+                client.submit_many([add(1)] * 5)
+            self.assertEqual([getattr(outcome, "code", None) for outcome in caught.exception.outcomes], [Code.SESSION_ENDED] * 5)
+            self.assertEqual(total(client.submit(add(0))), before)
+
     def test_a_slow_consumer_has_bounded_memory(self) -> None:
         slow = self.client.subscribe(self.before.position, buffer_bytes=100_000)
         fast = self.client.subscribe(self.before.position)

@@ -269,6 +269,27 @@ private final class World {
         #expect(world.conversation.outstanding == 200)
     }
 
+    @Test func theNextCommandsLearnOfASessionThatHasEndedWhileIdle() throws {
+        let world = World(seed: 0)
+        func submit(_ tag: UInt64) throws {
+            world.submitted.append(withUnsafeBytes(of: tag, Array.init))
+            _ = try world.submitted[Int(tag)].withUnsafeBytes {
+                try world.conversation.add($0, count: 1, RequestTerms(deadline: nil), tag: tag)
+            }
+            _ = world.conversation.write(to: world.requests, now: world.now, clock: ReplicaClock())
+        }
+        try submit(0)
+        for _ in 0..<2 { try world.exchangeAll() }
+        (world.model.sessions, world.now) = ([:], 100_000_000_000)
+        try world.exchangeAll()
+        for tag in 1...2 as ClosedRange<UInt64> { try submit(tag) }
+        try world.exchangeAll()
+        try submit(3)
+        for _ in 0..<2 { try world.exchangeAll() }
+        #expect((0...3).map { world.results[$0] } == [.reply, .refused, .refused, .reply])
+        #expect(world.model.executions == [0: 1, 3: 1])
+    }
+
     @Test func aKeepAliveDoesNotMoveACommandInDoubtToANewSession() throws {
         let world = World(seed: 0)
         func write() { _ = world.conversation.write(to: world.requests, now: world.now, clock: ReplicaClock()) }

@@ -26,6 +26,8 @@ _CALL_BYTES = 1 << 20
 # A routing client offers at least so many requests in a call. Each shard has its own room, and only the library knows how much.
 _OFFERED_COUNT = 256
 _HALF = 2**32 - 1
+# The library refuses all its commands with one of these. Those that wait here must not pass them.
+_REFUSES_ALL = (Code.OVERLOADED, Code.SESSION_ENDED)
 
 
 def closed() -> Refused:
@@ -50,6 +52,8 @@ class Driver:
         self._passing: list[tuple[Request, int]] = []
         self._last_number = 0
         self._is_closing = False
+        # The session has ended, and only requests that were given up were told. So the next commands are refused too.
+        self._unseen_end: Refused | None = None
 
     @property
     def is_idle(self) -> bool:
@@ -74,6 +78,8 @@ class Driver:
         """Sends what waits, and takes one batch of completions. Returns whether another step should follow at once."""
         self.run_inbox()
         self._tend_streams()
+        if self._unseen_end and self._refuse_backlog(self._unseen_end):
+            self._unseen_end = None
         while self._backlog and self._send():
             pass
         count = self._receive(timeout_ms)
@@ -207,6 +213,7 @@ class Driver:
         # By tag: a subscription's entries, and how it has ended.
         news: dict[int, list[Entry]] = {}
         endings: dict[int, Error] = {}
+        is_end_seen = False
         for kind, tag, address, length, position, code, version, time_us, session in completions:
             value = ctypes.string_at(address, length)
             number = tag >> 32
@@ -215,6 +222,13 @@ class Driver:
                 self._tags_out[number] -= 1
                 if not self._tags_out[number]:
                     del self._requests[number], self._tags_out[number]
+                if kind == _library.REFUSED and code in _REFUSES_ALL and not request.read:
+                    refusal = Refused(Code(code), value.decode(errors="replace"))
+                    is_waited_for = bool(request.missing) and request.is_wanted()
+                    is_waited_for |= self._refuse_backlog(refusal)
+                    if code == Code.SESSION_ENDED:
+                        is_end_seen |= is_waited_for
+                        self._unseen_end = None if is_end_seen else refusal
                 if request.missing:
                     request.settle(tag & _HALF, Reply(value, position) if kind == _library.REPLY else _error(kind, code, value, position))
             elif tag in self._subscribed:
@@ -226,6 +240,18 @@ class Driver:
         for tag, entries in news.items():
             self._deliver(tag, entries, endings.get(tag))
         return count
+
+    def _refuse_backlog(self, refusal: Refused) -> bool:
+        """Refuses the commands that have not been sent, and returns whether somebody waited for one. Reads keep no order, so they stay."""
+        is_seen = False
+        for _ in range(len(self._backlog)):
+            if self._backlog[0].read:
+                self._backlog.rotate(-1)
+            else:
+                is_seen |= bool(self._backlog[0].missing) and self._backlog[0].is_wanted()
+                self._backlog[0].refuse_unsent(refusal)
+                self._backlog.popleft()
+        return is_seen
 
     def _deliver(self, tag: int, entries: list[Entry], ending: Error | None) -> None:
         stream = self._subscribed.pop(tag) if ending else self._subscribed[tag]

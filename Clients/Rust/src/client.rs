@@ -48,7 +48,14 @@ impl Client {
     pub fn new(connection: Connection) -> Result<Self, Error> {
         let (inbox, interrupter) = (Arc::<Mutex<Inbox>>::default(), connection.interrupter());
         let waiter = Waiter { is_local: connection.is_local };
-        let driver = Driver { connection, inbox: inbox.clone(), unsent: VecDeque::new(), in_flight: HashMap::new(), next_tag: 0 };
+        let driver = Driver {
+            connection,
+            inbox: inbox.clone(),
+            unsent: VecDeque::new(),
+            in_flight: HashMap::new(),
+            next_tag: 0,
+            unseen_end: None,
+        };
         Ok(Self(Arc::new(Shared { inbox, interrupter, waiter, thread: Mutex::new(Some(spawn(|| driver.run())?)) })))
     }
 
@@ -113,6 +120,8 @@ struct Driver {
     unsent: VecDeque<Job>,
     in_flight: HashMap<u64, Promise<Reply>>,
     next_tag: u64,
+    /// The session has ended, and only futures that were dropped were told. So the next commands are refused too.
+    unseen_end: Option<Error>,
 }
 
 impl Driver {
@@ -128,6 +137,7 @@ impl Driver {
                 (std::mem::take(&mut inbox.jobs), inbox.is_closed)
             };
             self.unsent.extend(jobs);
+            self.unseen_end = self.unseen_end.take().filter(|error| !self.refuse_unsent(error));
             // Callers that give up during an outage must not fill the queue.
             if self.unsent.len() > 2 * kept || is_closed {
                 self.unsent.retain(|(_, promise)| promise.is_wanted());
@@ -173,19 +183,39 @@ impl Driver {
     }
 
     fn receive(&mut self, timeout: Option<Duration>) -> Result<(), Error> {
+        let is_remote = !self.connection.is_local;
+        // A remote connection refuses all its commands in two cases. Their callers hear of that last, so no retry is refused too.
+        let mut refused = Vec::new();
         for completion in self.connection.poll(timeout)? {
-            if let Some(mut promise) = self.in_flight.remove(&completion.tag()) {
-                promise.keep(completion.value().map(|value| Reply { value: value.into(), position: completion.position() }));
+            let Some(mut promise) = self.in_flight.remove(&completion.tag()) else { continue };
+            match completion.value().map(|value| Reply { value: value.into(), position: completion.position() }) {
+                Err(error) if is_remote && matches!(error.code(), Code::Overloaded | Code::SessionEnded) => {
+                    refused.push((promise, error))
+                }
+                outcome => promise.keep(outcome),
             }
+        }
+        let is_end = |error: &Error| error.code() == Code::SessionEnded;
+        if let Some(error) = refused.iter().map(|(_, error)| error).max_by_key(|error| is_end(error)).cloned() {
+            self.unsent.extend(std::mem::take(&mut lock(&self.inbox).jobs));
+            let is_seen =
+                self.refuse_unsent(&error) || refused.iter().any(|(promise, error)| is_end(error) && promise.is_wanted());
+            if is_end(&error) {
+                self.unseen_end = (!is_seen).then_some(error);
+            }
+            refused.into_iter().for_each(|(mut promise, error)| promise.keep(Err(error)));
         }
         Ok(())
     }
-}
 
-impl Drop for Driver {
-    /// Also after a waker has panicked. The promises tell their futures.
-    fn drop(&mut self) {
-        let left = std::mem::replace(&mut *lock(&self.inbox), Inbox { jobs: Vec::new(), is_closed: true });
-        drop(left);
+    /// Commands must not pass one that was refused. Returns whether somebody waited for one.
+    fn refuse_unsent(&mut self, error: &Error) -> bool {
+        let mut is_seen = false;
+        for (_, promise) in self.unsent.iter_mut().filter(|(request, _)| !request.is_query()) {
+            is_seen |= promise.is_wanted();
+            promise.keep(Err(error.clone()));
+        }
+        self.unsent.retain(|(request, _)| request.is_query());
+        is_seen
     }
 }

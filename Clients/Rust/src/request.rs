@@ -74,8 +74,11 @@ impl<B: AsRef<[u8]>> Request<B> {
     }
 
     /// One call of the library takes requests that agree in this: whether they read, and whether they have keys.
+    pub(crate) fn is_query(&self) -> bool {
+        self.strength.is_some()
+    }
     pub(crate) fn kind(&self) -> (bool, bool) {
-        (self.strength.is_some(), self.key.is_some())
+        (self.is_query(), self.key.is_some())
     }
     /// It is `&[u8]` that the library copies, so `B` cannot change the bytes meanwhile.
     pub(crate) fn borrowed(&self) -> Request<&[u8]> {

@@ -10,6 +10,9 @@ use std::time::Duration;
 use std::{env, process, thread};
 use trireme::*;
 
+/// The command "gate" waits for it.
+static GATE: Mutex<()> = Mutex::new(());
+
 /// A text that commands append to. A text with "!" has no snapshot.
 #[derive(Default)]
 struct Journal {
@@ -26,6 +29,8 @@ impl StateMachine for Journal {
             b"panic" => panic!("a poisoned command"),
             b"silent" => {}
             b"alarm" => self.alarm = Some(command.time_us() + 1000),
+            b"gate" => drop(GATE.lock()),
+            b"number" => command.reply(&command.session().unwrap().to_le_bytes()),
             b"session" => command.reply(&[command.session().is_some().into()]),
             _ => {
                 self.text.extend(data);
@@ -351,6 +356,22 @@ fn an_agent_answers_a_socket_and_ends_when_it_panics() {
     outside.send(b"!").unwrap();
     // The channel closes when the closure is dropped.
     assert_eq!(ended.iter().count(), 1);
+}
+
+#[test]
+fn waiting_commands_do_not_pass_one_that_an_ended_session_refuses() {
+    let (replica, options) = served(alone("ended", ""));
+    let client = Client::connect(&ConnectOptions { outstanding: 1, ..options }).unwrap();
+    let local = Client::new(replica.view().attach().unwrap()).unwrap();
+    let number = client.submit("number").wait().unwrap();
+    local.send(Request::close_session(SessionId::of(&number.value, number.position).unwrap())).wait().unwrap();
+    let gate = GATE.lock().unwrap();
+    let _blocked = local.submit("gate");
+    thread::sleep(Duration::from_millis(20));
+    let pending: Vec<_> = (0..10).map(|_| client.submit("a")).collect();
+    drop(gate);
+    assert!(pending.into_iter().all(|one| matches!(one.wait(), Err(error) if error.code() == Code::SessionEnded)));
+    assert_eq!(client.submit("b").wait().unwrap().value, 1u64.to_le_bytes());
 }
 
 #[test]

@@ -33,8 +33,11 @@ public struct RemoteSettings: Sendable {
     public var outstanding: Int = 16_384
     /// The client's session expires when nothing of it is ordered for so long. Make it longer than ``timeout``.
     public var sessionIdle: Duration = .seconds(60)
-    /// Whether the client opens a new session when its own has expired. Otherwise all later commands get `sessionEnded`.
+    /// Whether the client opens a new session when its own has ended. The commands that wait then, or else the next ones, first get `sessionEnded`.
+    /// Without it, all later commands do.
     public var renewsSession: Bool = true
+    /// Off for a host's links to other hosts, whose callers know of no session.
+    package var reportsSessionEnd: Bool = true
     /// The client leaves a replica that is silent for so long: 250 ms or more. The replica speaks three times within that.
     /// A client for tasks keeps only as many requests in flight as the cluster answers in this time, or in 1 s if that is longer.
     public var silenceTimeout: Duration = .seconds(1)

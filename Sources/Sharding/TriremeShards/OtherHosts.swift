@@ -13,7 +13,7 @@ struct OtherHosts: Sendable {
         let configuration = present()
         (self.present, self.network) = (present, network)
         settings = RemoteSettings(addresses: configuration.guideAddresses, user: user?.name, secret: user?.secret)
-        settings.schema = schema
+        (settings.schema, settings.reportsSessionEnd) = (schema, false)
         settings.renewedSecret = user?.renewedSecret
         settings.tls = configuration.tls.map { tls in
             let presents = tls.clientAuthority != nil

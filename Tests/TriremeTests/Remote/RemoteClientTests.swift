@@ -140,10 +140,10 @@ import TriremeServer
         #expect(await code { _ = try await remote.submit([]) } == .stopped)
     }
 
-    @Test(arguments: [true, false]) func anEndedSessionIsRenewedOnlyIfTheSettingsSaySo(renews: Bool) async throws {
+    @Test(arguments: [true, false]) func anEndedSessionRefusesItsCommandsBeforeItIsRenewed(renews: Bool) async throws {
         let cluster = try await TestCluster(members: 1, durability: .memory).listen()
         var settings = cluster.settings
-        settings.renewsSession = renews
+        (settings.renewsSession, settings.outstanding) = (renews, 2)
         let remote = try await RemoteCluster(settings)
         _ = try await remote.submit([])
         let (first, replica) = (try #require(remote.session), cluster.replicas[0]!)
@@ -152,6 +152,9 @@ import TriremeServer
             try client.submitCloseSession(first, tag: 0)
             client.collectAll { _, _ in }
         }
+        let outcomes = await remote.submit(contentsOf: Array(repeating: [], count: 10))
+        #expect(outcomes.count == 10)
+        for outcome in outcomes { #expect(await code { _ = try outcome.get() } == .sessionEnded) }
         guard renews else { return #expect(await code { _ = try await remote.submit([]) } == .sessionEnded) }
         #expect(tally(try await remote.submit([])) == 2 && remote.session != first)
     }

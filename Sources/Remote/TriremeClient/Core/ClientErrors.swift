@@ -17,6 +17,10 @@ extension TriremeError {
     static let noRemoteHolds: TriremeError = TriremeError(
         .unsupportedVersion, "the replica runs a release that takes no holds from remote clients: upgrade all members")
     static let clientIsClosed: TriremeError = TriremeError(.stopped, "the client was closed: make a new one")
+    static let sessionReplaced: TriremeError = TriremeError(
+        .sessionEnded,
+        "the client's session has ended, so the command was not executed, and the session's locks are gone: submit again, which opens a new one"
+    )
     static let sessionExpired: TriremeError = TriremeError(
         .sessionEnded,
         "the client's session has expired, and \(.swift("renewsSession is off", c: "TRIREME_ONE_SESSION is set (renews_session is False in Python)")): make a new client"

@@ -68,7 +68,8 @@ package final class Conversation {
     var sessionNumber: UInt64? { session.number }
     var isSessionOver: Bool { session.isOver }
     var isClosed: Bool { session.isClosing }
-    var hasSettled: Bool { !settled.isEmpty }
+    var hasSettled: Bool { !settled.isEmpty || mustReportSessionEnd }
+    private var mustReportSessionEnd: Bool { session.hasUnreportedEnd && commands.count > 0 }
     var hasShed: Bool { !shed.isEmpty }
     package var hasUnread: Bool { unread != nil }
     var isWaiting: Bool { unanswered > 0 }
@@ -237,6 +238,11 @@ package final class Conversation {
 
     /// Hands out what the client has settled itself. Returns how many.
     package func takeSettled(limit: Int, _ body: Outcomes) -> Int {
+        // Only now, so that the refusal covers every command that the caller has submitted in ignorance.
+        if mustReportSessionEnd, limit > 0 {
+            giveUp(.commands, .sessionReplaced)
+            session.noteEndReported()
+        }
         var count = 0
         while count < limit, let (tag, outcome) = settled.popFirst() {
             body(tag, outcome, nil)
@@ -375,7 +381,7 @@ package final class Conversation {
         // Only `expired` speaks of all copies ◆.
         if commands.isOldestInDoubt, error.code != .expired { return .unknown(.earlierCopyUnknown(error)) }
         guard error.code == .sessionEnded else { return .refused(error) }
-        // No copy of this command was executed, and the later ones find the session ended too. So a new session may take them ◆.
+        // No copy of this command was executed, and the later ones find the session ended too. So none of them is in doubt ◆.
         commands.rewindAfterRefusal()
         endSession()
         return nil

@@ -25,6 +25,16 @@ final class CallQueue {
         for _ in 0..<calls.count { if let call = calls.popFirst(), isWaiting(call) { calls.append(call) } }
     }
 
+    /// Returns whether some caller still waited.
+    @discardableResult func refuseAll(_ error: TriremeError) -> Bool {
+        var isSeen: Bool = false
+        while let call = calls.popFirst() {
+            isSeen = isSeen || !call.isOver
+            call.end(.failure(error))
+        }
+        return isSeen
+    }
+
     /// Returns false if the client itself has no room.
     func submit(_ submit: (Call) throws(TriremeError) -> Void) -> Bool {
         var room: Int = room

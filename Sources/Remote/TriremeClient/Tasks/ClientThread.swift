@@ -9,6 +9,8 @@ import TriremeCore
     enum Job {
         case call(Call)
         case group(CommandGroup)
+        /// A group's caller has got `sessionEnded`.
+        case sawSessionEnd
         indirect case subscribe(FeedKind, FeedStart, FeedBuffer)
         case unsubscribe(FeedBuffer)
         /// The buffer wants another time.
@@ -38,6 +40,8 @@ import TriremeCore
     private let groups: GroupQueue = GroupQueue()
     @exclusivity(unchecked) private var calls: [UInt64: Call] = [:]
     private var feeds: [UInt64: FeedBuffer] = [:]
+    /// The session has ended, and only calls that had timed out were told. So the next commands are refused too.
+    @exclusivity(unchecked) private var unseenSessionEnd: TriremeError?
     /// The earliest timeout of a call.
     @exclusivity(unchecked) private var alarm: UInt64 = .max
 
@@ -88,7 +92,7 @@ import TriremeCore
         case .call(let call): call.end(.failure(.clientIsClosed))
         case .group(let group): group.refuse(.clientIsClosed)
         case .subscribe(_, _, let buffer): buffer.fail(.clientIsClosed)
-        case .unsubscribe, .ask: break
+        case .unsubscribe, .ask, .sawSessionEnd: break
         case .close(_, let waiter): waiter?.resume()
         }
     }
@@ -123,12 +127,14 @@ import TriremeCore
                     call.prefetchBytes()
                     alarm = min(alarm, call.timesOutAt)
                 case .group(let group): groups.append(group)
+                case .sawSessionEnd: unseenSessionEnd = nil
                 case .subscribe(let feed, let start, let buffer): subscribe(to: feed, from: start, buffer)
                 case .unsubscribe(let buffer): feeds.first { $0.value === buffer }.map { unsubscribe($0.key) }
                 case .ask(let buffer): feeds.first { $0.value === buffer }.map { ask($0.key, for: buffer) }
                 case .close(let timeout, _): return close(timeout: timeout, refusing: [job] + jobs)
                 }
             }
+            if let unseenSessionEnd { refuseWaiting(unseenSessionEnd) }
             groups.takeTurns(groups: submitGroups) { [before = nextTag] in
                 let hasWaiting: Bool = submitQueued()
                 return (nextTag > before, hasWaiting)
@@ -151,12 +157,7 @@ import TriremeCore
         client.close(timeout: timeout)
         collect(waitingAtMost: nil)
         groups.refuseWaiting(.clientIsClosed)
-        for queue in queues {
-            queue.keep { call in
-                Self.refuse(.call(call))
-                return false
-            }
-        }
+        for queue in queues { queue.refuseAll(.clientIsClosed) }
         (inbox.withLock { $0.take() ?? [] } + jobs).forEach(Self.refuse)
     }
 
@@ -242,6 +243,7 @@ import TriremeCore
         var hasGivenUp: Bool = false
         var answered: [Call.Waiter] = []
         var isPublished = false
+        var (sessionEnd, isEndSeen): (TriremeError?, Bool) = (nil, false)
         client.collect(waitingAtMost: timeout) { tag, entry in
             if feeds[tag]?.append(entry) == false { unsubscribe(tag) }
         } _: { tag, outcome, position in
@@ -250,6 +252,9 @@ import TriremeCore
             case .refused(let error), .unknown(let error):
                 if (error.cause as? TriremeError ?? error).code == .unavailable || error.code == .unavailable {
                     hasGivenUp = true
+                }
+                if error.code == .sessionEnded {
+                    (sessionEnd, isEndSeen) = (error, isEndSeen || calls[tag]?.isOver == false)
                 }
             }
             guard tag < GroupQueue.firstTag else {
@@ -268,12 +273,22 @@ import TriremeCore
         // A task that has its reply sees the session of that reply.
         publish()
         groups.publish()
+        if let sessionEnd {
+            unseenSessionEnd = isEndSeen ? nil : sessionEnd
+            refuseWaiting(sessionEnd)
+        }
         Call.resume(answered)
         for (tag, buffer) in feeds {
             client.progress(of: tag).map(buffer.note)
             buffer.announce()
         }
         return hasGivenUp
+    }
+
+    /// These commands were meant for the session that has ended.
+    private func refuseWaiting(_ sessionEnd: TriremeError) {
+        if commands.refuseAll(sessionEnd) { unseenSessionEnd = nil }
+        groups.refuseWaiting(sessionEnd)
     }
 
     private func publish() {

@@ -24,7 +24,10 @@ extension RemoteCluster {
         -> GroupOutcomes
     {
         defer { extendLifetime(self) }
-        return await CommandGroup(commands, deadline: deadline).outcomes(timeout: timeout) { thread.post(.group($0)) }
+        let group = CommandGroup(commands, deadline: deadline)
+        let outcomes: GroupOutcomes = await group.outcomes(timeout: timeout) { thread.post(.group($0)) }
+        if outcomes.failures.contains(where: { $0.error.code == .sessionEnded }) { thread.post(.sawSessionEnd) }
+        return outcomes
     }
 }
 
