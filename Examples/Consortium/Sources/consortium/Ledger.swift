@@ -10,7 +10,8 @@ struct Ledger: ReplicatedService {
     mutating func execute(_ command: Command, in context: inout Context) -> Int {
         switch command {
         case .book(let account, let amount):
-            let balance = answer(account) &+ amount
+            let (balance, overflows) = answer(account).addingReportingOverflow(amount)
+            guard !overflows else { return answer(account) }
             balances[account] = balance
             if balance < 0 { context.emit(.overdrawn(account: account)) }
             return balance
