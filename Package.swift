@@ -272,7 +272,7 @@ let tests = layer(
     suite("TriremeShardsTests", "TriremeClientProtocol", "TriremeShards"),
     suite(
         "TriremeByzantineTests", "TestSupport", "TriremeByzantine", "TriremeByzantineCore", "TriremeByzantineSimulator",
-        "TriremeEncryption", "TriremeStorage",
+        "TriremeCore", "TriremeEncryption", "TriremeStorage",
         logging),
     suite("TriremeClientTests", "TriremeClient", "TriremeClientProtocol"),
     suite("TriremeStorageTests", "CTrireme", "ScriptedStorage", "TriremeCore", "TriremeStorage"),

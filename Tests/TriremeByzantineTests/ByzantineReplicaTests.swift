@@ -54,7 +54,7 @@ import TriremeByzantineSimulator
                 "has only the events after"))
 
         members[0].stop()
-        try FileManager.default.removeItem(atPath: "\(firms.folder)/0")
+        try firms.erase(0)
         #expect(await refusal { try await firms.start(0) }.contains("joins: true"))
         members[0] = try await firms.start(0, joins: true)
         try await eventually { firms.hasLogged("has recovered") }
@@ -123,7 +123,7 @@ import TriremeByzantineSimulator
         try await eventually { members[..<2].allSatisfy { $0.status.stableSlot > 0 } }
         for _ in 0..<20 { try await members[2].submit(.book(1)) }
         members.removeLast().stop()
-        try FileManager.default.removeItem(atPath: firms.folder + "/2")
+        try firms.erase(2, 3)
         for id in 2...3 { members.append(try await firms.start(id, joins: true)) }
         try await eventually { members[0].status.description.contains("allowStale at each survivor") }
         _ = try? await members[0].submit(.book(1), timeout: .seconds(1))
@@ -178,12 +178,13 @@ import TriremeByzantineSimulator
         let firms = try Firms()
         var members = try await firms.found(0..<2)
         defer { for member in members { member.stop() } }
+        try firms.erase(2)
         members.append(try await firms.start(2, format: true, filter: nil) { $0.segments = 16 })
         try await eventually { firms.hasLogged("member 2 is not heard, and datagrams") }
         try await eventually { members[2].status.description.contains("drops the datagrams of others") }
         members.removeLast().stop()
         // By now the last member has been silent for as long, and the first datagrams of its start are dropped too.
-        members.append(try await firms.start(3, format: true))
+        members.append(try await firms.start(3))
         try await members[0].submit(.book(1))
         #expect(!firms.hasLogged("member 3 is not heard"))
     }
@@ -198,11 +199,11 @@ import TriremeByzantineSimulator
         members[3] = try await firms.start(3)
         #expect(try await members[3].query(0) == 0)
         try await members[0].submit(.book(7))
-        try FileManager.default.removeItem(atPath: firms.folder + "/3")
+        try firms.erase(3)
         try await eventually {
             members[3].status.failure?.message.contains("was deleted or moved while this member ran") == true
         }
-        try FileManager.default.moveItem(atPath: firms.folder + "/copy", toPath: firms.folder + "/3")
+        try firms.move("copy", to: "3")
         members[3] = try await firms.start(3)
         #expect(try await members[3].query(0) == 7)
         try await eventually { firms.hasLogged("runs on an old copy") }
@@ -217,8 +218,8 @@ import TriremeByzantineSimulator
                 return count
             }
         }
-        var (firms, members) = (try Firms(), [ByzantineReplica<Hanging>]())
-        for id in 0..<4 { members.append(try await firms.start(id, Hanging(), format: true)) }
+        let firms = try Firms()
+        let members = try await firms.found { Hanging() }
         let first = members[0]
         async let later = refusal { try await first.submit(1, timeout: .milliseconds(700)) }
         #expect(await refusal { try await first.submit(1, timeout: .milliseconds(500)) }.contains("in time"))
@@ -257,11 +258,23 @@ import TriremeByzantineSimulator
         #expect(await refusal { try await successors.start(0) }.contains("pass that backup too"))
 
         // The last member has no backup, and gets the state from the others.
-        let next = try await successors.found(0..<3, backup: backup) + [successors.start(3, joins: true)]
+        var next = try await successors.found(0..<3, backup: backup)
         defer { for member in next { member.stop() } }
+        try successors.erase(3)
+        next.append(try await successors.start(3, joins: true))
         let (reply, position) = try await next[1].submitWithPosition(.book(1))
         #expect(reply == 7 && position.slot > slot)
         #expect(try await next[3].query(1) == 7)
+
+        // The backup may stay in the program. It replaces neither a used directory nor the cluster's state.
+        for erases in [false, true] {
+            try await eventually { !next[3].status.isRecovering }
+            next[2].stop()
+            if erases { try successors.erase(2) }
+            next[2] = try await successors.start(2, format: true, backup: backup)
+            #expect(next[2].status.isRecovering == erases)
+            #expect(try await next[2].query(1) == 7)
+        }
 
         // Another state passes neither under the signed checkpoint nor under one of its own.
         let bytes = Array(try Data(contentsOf: URL(filePath: path)))
@@ -296,7 +309,7 @@ import TriremeByzantineSimulator
 
     @Test func aLiarIsNamedAndItsMalformedBatchIsPassedOver() async throws {
         let firms = try Firms()
-        let members = try await firms.found(0..<3) + [firms.start(3, format: true, filter: { Mangling($0) })]
+        let members = try await firms.format(0..<3) + [firms.start(3, format: true, filter: { Mangling($0) })]
         defer { for member in members { member.stop() } }
         try await eventually { members.allSatisfy { $0.status.members.allSatisfy(\.isHeard) } }
         Task { try await members[3].submit(.book(5)) }
@@ -332,7 +345,7 @@ import TriremeByzantineSimulator
                 if case .batch = message { isCut.withLock { $0 } } else { false }
             }
         }
-        let members = try await firms.found(0..<3) + [firms.start(3, format: true, filter: filter)]
+        let members = try await firms.format(0..<3) + [firms.start(3, format: true, filter: filter)]
         defer { for member in members { member.stop() } }
         // Once this command is answered, no batch of member 3 is on its way.
         #expect(try await members[3].submit(.book(0)) == 0)
@@ -358,7 +371,7 @@ import TriremeByzantineSimulator
         let filter: @Sendable (Signer) -> any MessageFilter = { _ in
             Editing { message in if case .ping = message { nil } else { message } }
         }
-        let members = try await firms.found(0..<3) + [firms.start(3, format: true, filter: filter)]
+        let members = try await firms.format(0..<3) + [firms.start(3, format: true, filter: filter)]
         defer { for member in members { member.stop() } }
         try await members[3].submit(.book(1))
         try await eventually { members[3].status.stall?.contains("do not get what it sends") == true }
@@ -394,13 +407,15 @@ import TriremeByzantineSimulator
 
     @Test func survivorsBesideALostDiskAndASilentMemberSayWhatToStart() async throws {
         let firms = try Firms()
-        var members = try await firms.found(0..<2) + [firms.start(3, joins: true)]
+        var members = try await firms.found(0..<2)
         defer { for member in members { member.stop() } }
+        try firms.erase(3)
+        members.append(try await firms.start(3, joins: true))
         try await eventually { firms.hasLogged("start the silent ones") && members[0].status.view > 5 }
         let status = members[0].status.description
         #expect(status.contains("start the silent ones") && status.contains("member 3 recovers from a lost disk"))
         #expect(!firms.hasLogged("leads view 5"))
-        members.append(try await firms.start(2, format: true))
+        members.append(try await firms.start(2))
         try await eventually { firms.hasLogged("leads view") && firms.hasLogged("is ready again") }
     }
 
@@ -416,7 +431,7 @@ import TriremeByzantineSimulator
                 return .status(status)
             }
         }
-        for id in 1...2 { members.append(try await firms.start(id, format: true, filter: filter)) }
+        for id in 1...2 { members.append(try await firms.start(id, filter: filter)) }
         try await eventually { members[0].status.description.contains("correct the wrong clocks") }
         #expect(members[0].status.description.contains("member 1 has another clock"))
     }
@@ -427,7 +442,7 @@ import TriremeByzantineSimulator
         #expect(
             await refusal { try await members[0].submit(.book(1), timeout: .milliseconds(300)) }.contains(
                 "may have been executed"))
-        #expect(!members[0].status.isReady)
+        try await eventually { !members[0].status.isReady }
         let waiting = Task { try await members[0].query(0) }
         for member in members { member.stop() }
         #expect(await refusal { try await waiting.value }.contains("has stopped"))
@@ -454,8 +469,7 @@ import TriremeByzantineSimulator
 
     @Test func aMemberMayHaveAnotherQueryAndAnotherNameForItsService() async throws {
         let firms = try Firms()
-        var members: [ByzantineReplica<First>] = []
-        for id in 0...2 { members.append(try await firms.start(id, First(total: 3), format: true)) }
+        var members = try await firms.found(0..<3) { First(total: 3) }
         defer { for member in members { member.stop() } }
         try await members[2].submit(0)
         members.removeLast().stop()
@@ -472,10 +486,10 @@ import TriremeByzantineSimulator
 
     @Test func aMemberWithAnotherQueryJoinsWithAToken() async throws {
         let firms = try Firms()
-        var members: [ByzantineReplica<First>] = []
-        for id in 0...2 { members.append(try await firms.start(id, First(total: 3), format: true)) }
+        let members = try await firms.found(0..<3) { First(total: 3) }
         defer { for member in members { member.stop() } }
         try await members[2].submit(0)
+        try firms.erase(3)
         let token = members[0].status.joinToken
         #expect(
             await refusal { try await firms.start(3, Reporting(), joins: true, joinToken: "\(token.dropLast())") }
@@ -491,18 +505,18 @@ import TriremeByzantineSimulator
 
     @Test func aMemberThatHasNotRecoveredYetIsToldToPassItsTokenAgain() async throws {
         let firms = try Firms()
-        var members = [try await firms.start(0, First(total: 3), format: true)]
+        var members = try await firms.found(0..<2) { First(total: 3) }
         defer { for member in members { member.stop() } }
-        try await eventually { !members[0].status.joinToken.isEmpty }
+        try firms.erase(3)
         let token = members[0].status.joinToken
         let first = try await firms.start(3, Reporting(), joins: true, joinToken: token)
         // It tells of its recovery once that is on its disk.
-        try await eventually { members[0].status.members[3].isHeard }
+        try await eventually { members[0].status.description.contains("member 3 recovers") }
         first.stop()
         #expect(await refusal { try await firms.start(3, Reporting()) }.contains("start as you did then"))
         let second = try await firms.start(3, Reporting(), joinToken: token)
         defer { second.stop() }
-        for id in 1...2 { members.append(try await firms.start(id, First(total: 3), format: true)) }
+        members.append(try await firms.start(2, First(total: 3)))
         #expect(try await second.query(2) == 6)
     }
 
@@ -514,8 +528,7 @@ import TriremeByzantineSimulator
 
     @Test func aCommandWithASlowKeyIsRefusedWithItsGroup() async throws {
         let firms = try Firms()
-        var members: [ByzantineReplica<Labels>] = []
-        for id in 0...2 { members.append(try await firms.start(id, Labels(), format: true)) }
+        let members = try await firms.found { Labels() }
         defer { for member in members { member.stop() } }
         let slow = "a" + repeatElement("\u{301}", count: 65)
         #expect(
@@ -525,11 +538,11 @@ import TriremeByzantineSimulator
         #expect(try await members[1].query(0) == 1)
     }
 
-    @Test func membersThatWereFoundedWithOtherStatesSaySo() async throws {
+    @Test func foundersWithOtherStatesSaySo() async throws {
         let firms = try Firms()
         let members = try await [firms.start(0, First(), format: true), firms.start(1, First(total: 1), format: true)]
         defer { for member in members { member.stop() } }
-        try await eventually { firms.hasLogged("member 1 says that it was founded with another state") }
+        try await eventually { members[0].status.description.contains("member 1 cannot found the cluster with it") }
     }
 
     @Test func aVersionComesIntoForceOnceAllHaveItAndTypesNeverChange() async throws {

@@ -92,12 +92,33 @@ final class Firms: Sendable {
             onFailure: nil, filter: filter)
     }
 
-    func found(_ ids: Range<Int>? = nil, backup: ByzantineBackup? = nil) async throws -> [ByzantineReplica<Accounts>] {
+    /// Starts these members with `format`, and does not wait for a founding.
+    func format(_ ids: Range<Int>) async throws -> [ByzantineReplica<Accounts>] {
         var members: [ByzantineReplica<Accounts>] = []
-        for id in ids ?? configuration.members.indices {
-            members.append(try await start(id, format: true, backup: backup))
-        }
+        for id in ids { members.append(try await start(id, format: true)) }
         return members
+    }
+
+    /// All members found the cluster, and only these keep running.
+    func found<Service: ReplicatedService>(
+        _ ids: Range<Int>? = nil, backup: ByzantineBackup? = nil, service: () -> sending Service = { Accounts() }
+    ) async throws -> [ByzantineReplica<Service>] {
+        var members: [ByzantineReplica<Service>] = []
+        for id in configuration.members.indices {
+            members.append(try await start(id, service(), format: true, backup: backup))
+        }
+        // A member is heard once its first state is durable.
+        try await eventually {
+            members.allSatisfy { !$0.status.isRecovering && $0.status.members.allSatisfy(\.isHeard) }
+        }
+        let running: Range<Int> = ids ?? members.indices
+        for id in members.indices where !running.contains(id) { members[id].stop() }
+        return Array(members[running])
+    }
+
+    func erase(_ ids: Int...) throws { for id in ids { try FileManager.default.removeItem(atPath: "\(folder)/\(id)") } }
+    func move(_ name: String, to other: String) throws {
+        try FileManager.default.moveItem(atPath: "\(folder)/\(name)", toPath: "\(folder)/\(other)")
     }
 
     func hasLogged(_ words: String) -> Bool { lines.withLock { $0.contains { $0.contains(words) } } }

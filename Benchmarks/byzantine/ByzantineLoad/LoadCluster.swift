@@ -80,18 +80,29 @@ struct LoadCluster {
         var logger = Logger(label: "trireme")
         logger.logLevel = .critical
         if liar != nil { logger = Logger(label: "trireme") { _ in SwiftLogNoOpLogHandler() } }
-        for place in 0..<(liar == .twins ? 5 : 4) {
+        func start(_ place: Int, in folder: String) async throws -> Member {
             let id = place % 4
             configuration.keyFile = "\(folder)/\(id).key"
-            // Member 3 knows only the twin.
-            if liar == .twins, place == 3 { configuration.members[0].address = "127.0.0.9" }
             let conduct = id == 0 ? liar : nil
-            members.append(
-                try await Member(
-                    configuration, id: id, dataDirectory: "\(folder)/\(place)", format: true, joins: false, backup: nil,
-                    service: Summing(), logger: logger, onFailure: nil,
-                    filter: conduct.map { conduct in { @Sendable in LateLiar(Liar(conduct, as: 0, $0, seed: seed)) } }))
+            return try await Member(
+                configuration, id: id, dataDirectory: "\(folder)/\(place)", format: true, joins: false, backup: nil,
+                service: Summing(), logger: logger, onFailure: nil,
+                filter: conduct.map { conduct in { @Sendable in LateLiar(Liar(conduct, as: 0, $0, seed: seed)) } })
         }
+        for place in 0..<4 { members.append(try await start(place, in: folder)) }
+        try await awaitHonestMembers()
+        guard liar == .twins else { return }
+        // Only one directory of a member founds the cluster, so the twin is a copy. Member 3 knows only the twin.
+        for place in [3, 0] { members[place].stop() }
+        try FileManager.default.copyItem(atPath: "\(folder)/0", toPath: "\(folder)/4")
+        members[0] = try await start(0, in: folder)
+        configuration.members[0].address = "127.0.0.9"
+        members[3] = try await start(3, in: folder)
+        members.append(try await start(4, in: folder))
+        try await awaitHonestMembers()
+    }
+
+    private func awaitHonestMembers() async throws {
         while !members[1...3].allSatisfy(\.status.isReady) { try await Task.sleep(for: .milliseconds(20)) }
     }
 

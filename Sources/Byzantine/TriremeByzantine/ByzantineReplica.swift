@@ -26,15 +26,16 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
     @usableFromInline let coder: ServiceCoder<Service>
     private var shared: MemberShare { thread.shared }
 
-    /// Opens the data directory, recovers from it, and joins the others.
+    /// Opens the data directory, recovers from it, and joins the others. It does not wait for them.
     ///
     /// - Parameters:
     ///   - configuration: with a `publicKey` for each member, and this member's own `keyFile`.
-    ///   - format: makes the directory of a member of a new cluster. Pass it once, and never after a loss.
-    ///   - joins: makes the directory of a member that has lost its own. The member fetches a snapshot, and then votes again.
+    ///   - format: allows an empty directory, and may stay in the program. Such a member joins its cluster if that exists, and else founds it
+    ///     with all others. A used directory restarts.
+    ///   - joins: makes the directory of a member that has lost its own, and never founds. The member fetches a snapshot, and then votes again.
     ///   - joinToken: another member's ``ByzantineStatus/joinToken``. A first start needs it once this program has other queries, replies or
     ///     names of types than the founders had.
-    ///   - backup: with `format`, the state with which the new cluster begins.
+    ///   - backup: with `format`, the state with which a new cluster begins. A cluster that exists ignores it.
     ///   - service: in its initial state, the same at every member.
     ///   - onFailure: called if the member ends by itself, as when its disk fails.
     /// - Throws: also `invalidConfiguration` or `invalidArgument` for a setting or a kind of service that is not offered, by its name.
@@ -81,9 +82,9 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
         self.coder = coder
         thread = try await MemberThread(shared, onFailure: onFailure) { (started) throws(TriremeError) in
             let runner = TypedRunner(sent.service, wires: coder.wires, shared)
-            try MemberReactor(shared, runner, filter: filter?(setup.signer))
-                .run(
-                    at: dataDirectory, format ? .founding : joins ? .joining : .again, backup: backup, started: started)
+            try MemberReactor(shared, runner).run(
+                at: dataDirectory, format ? .founding : joins ? .joining : .again, backup: backup, filter: filter,
+                started: started)
         }
     }
 

@@ -31,6 +31,8 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
         let hasOtherClock: Bool
         let isRecovering: Bool
         let hasBase: Bool
+        /// `nil` while it is heard.
+        var absence: AbsenceWatch.Reason?
 
         fileprivate var standing: String {
             if isVoting { return "votes" }
@@ -54,8 +56,9 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
     public private(set) var view: UInt64 = 0
     /// The member that proposes in this view.
     public private(set) var leader: Int = 0
-    /// It has lost its votes, and casts none. Meanwhile it counts among the faulty members.
+    /// It has lost its votes, or its directory is new and waits for the others. Meanwhile it casts no vote, and counts among the faulty members.
     public private(set) var isRecovering: Bool = false
+    private var awaitsHistory: Bool = false
     /// The last slot that it knows to be decided.
     public private(set) var decidedSlot: UInt64 = 0
     /// The last slot that its service has executed.
@@ -86,6 +89,15 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
     }
 
     init(id: Int) { self.id = id }
+    init(_ poll: HistoryPoll, _ setup: MemberSetup) {
+        (id, isRecovering, awaitsHistory) = (setup.settings.me, true, true)
+        members = (0..<setup.terms.members).map { member in
+            Member(
+                id: member, isHeard: member == setup.settings.me || poll.hears(member), isVoting: false,
+                isBehind: false, newestVersion: 0, executedBytes: 0, refusedCommands: 0, decidedSlot: 0, lie: nil,
+                invalidMessages: 0, hasOtherClock: false, isRecovering: false, hasBase: false)
+        }
+    }
     init(_ report: CoreReport, _ setup: MemberSetup, tallies: [LaneTally], areBehind: [Bool]) {
         let id = setup.settings.me
         executedCommands = tallies.reduce(0) { $0 + $1.commands }
@@ -126,16 +138,15 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
         let reason = (stall ?? obstacle ?? (isBehind ? "it catches up" : nil)).map { " (\($0))" } ?? ""
         let standing =
             failure.map { "has ended (\($0))" }
-            ?? (isRecovering
+            ?? (isRecovering && !awaitsHistory
                 ? "recovers, and counts as faulty" + reason
                 : isReady ? "is ready" : "is not ready" + reason)
+        guard !awaitsHistory else { return "member \(id) \(standing)" }
         let head =
             "member \(id) \(standing): view \(view), leader \(leader), decided \(decidedSlot), executed \(executedSlot), stable \(stableSlot)"
         let others = members.filter { $0.id != id }.map { member in
             "member \(member.id) "
-                + (member.isHeard
-                    ? "\(member.standing), decided \(member.decidedSlot)"
-                    : "is not heard")
+                + (member.absence?.rawValue ?? "\(member.standing), decided \(member.decidedSlot)")
                 + ", \(member.executedBytes) bytes executed"
                 + (member.refusedCommands > 0 ? ", \(member.refusedCommands) commands refused" : "")
                 + (versionHolders.contains(member.id) ? ", holds version \(version + 1) back" : "")
@@ -160,7 +171,7 @@ public struct ByzantineStatus: Sendable, CustomStringConvertible {
         }
         return MetricFamily.text([
             family("ready", "1 while this member hears a quorum and has a sound state.", own(isReady ? 1 : 0)),
-            family("recovering", "1 while this member has lost its votes.", own(isRecovering ? 1 : 0)),
+            family("recovering", "1 while this member has lost its votes, or has none yet.", own(isRecovering ? 1 : 0)),
             family("view", "The view, which rises with each change of the leader.", own(view)),
             family("decided_slot", "The last slot that is decided here.", own(decidedSlot)),
             family("executed_slot", "The last slot that is executed here.", own(executedSlot)),

@@ -8,10 +8,16 @@ final class MemberDisk {
     enum Start: Sendable {
         /// The directory has served before.
         case again
-        /// A member of a new cluster.
+        /// Opens a used directory. A new one joins the cluster's history, or else helps to found one.
         case founding
         /// A member that has lost its directory.
         case joining
+
+        /// The history with which this start makes its directory; `nil` where it opens one.
+        func newHistory(at path: String) -> ClusterHistory? {
+            guard self != .again, (try? DirectoryStage(of: path)) != .founded else { return nil }
+            return ClusterHistory(self == .joining ? .joining : .empty)
+        }
     }
     /// What a start has read.
     struct Found {
@@ -40,18 +46,20 @@ final class MemberDisk {
     /// How much of the core's work is durable.
     private(set) var durableSteps: UInt64 = 0
 
+    /// - Parameter new: makes the directory, with this history.
     init(
-        at path: String, _ start: Start, _ setup: MemberSetup, ring: OpaquePointer, firstFile: UInt32,
+        at path: String, new: ClusterHistory?, _ setup: MemberSetup, ring: OpaquePointer, firstFile: UInt32,
         found: inout Found
     )
         throws(StorageError)
     {
         let (geometry, identity) = (setup.geometry, setup.logIdentity)
-        if start != .again { try DataDirectory.create(at: path, geometry: geometry) }
+        if new != nil { try DataDirectory.create(at: path, geometry: geometry) }
         var device = RingDevice(try DataDirectory(at: path, geometry: geometry), io: setup.io)
-        if start != .again {
+        if let new {
             try Log.format(
-                &device, identity: identity, geometry: geometry, epoch: 1, joiningAs: start == .joining ? 1 : nil)
+                &device, identity: identity, geometry: geometry, epoch: 1, history: new,
+                joiningAs: new.stage == .joining ? 1 : nil)
         }
         for (index, descriptor) in device.directory.ringFiles.enumerated()
         where trm_ring_update_file(ring, firstFile + UInt32(index), descriptor) != 0 {
@@ -62,7 +70,7 @@ final class MemberDisk {
         options.reserveBytes = 4 * Limits.batchBytesMaximum
         log = try Log.open(
             device, identity: identity, geometry: geometry, members: setup.terms.members, options: options,
-            isNew: start != .again
+            isNew: new != nil
         ) {
             (event) throws(StorageError) in
             if case .damagedBatch = event { found.loss = "a record of the log is damaged" }
@@ -109,6 +117,9 @@ final class MemberDisk {
         precondition(writing == nil, "one snapshot is written at a time")
         writing = (snapshot.slot, [MemberCoding.head(of: snapshot, terms), snapshot.state], nil, 0)
     }
+
+    /// - Parameter joins: marks the votes as lost, in the same write.
+    func store(_ history: ClusterHistory, joins: Bool) { log.store(history, joiningAs: joins ? log.generation : nil) }
 
     /// Begins the writes that have room.
     func pump(now: UInt64) throws(StorageError) {

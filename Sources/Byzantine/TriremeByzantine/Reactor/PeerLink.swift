@@ -51,17 +51,21 @@ final class PeerLink {
     var queuedCount: Int { outgoing.usedCount }
     /// Datagrams that did not decrypt, were replayed, or made no sense.
     var droppedDatagrams: UInt64 { Refusal.allCases.reduce(0) { $0 &+ network.counters[$1] } }
+    /// When the link last refused a datagram of another history.
+    var otherHistoryAt: UInt64 { network.otherHistoryAt[other.index] }
 
     /// The bytes are valid during the call.
-    func receive(_ take: (UnsafeRawBufferPointer) -> Void) {
+    func receive(_ take: (UnsafeRawBufferPointer) -> Void, founding: (FoundingMessage) -> Void) {
         var (left, packetsLeft) = (Self.messagesPerTurn, Self.packetsPerTurn)
         while left > 0, let arrival = network.next(messagesLeft: &packetsLeft) {
             switch arrival {
             case .sent(let token):
                 outgoing.giveBack(token)
                 continue
-            // The transport hands up some kinds from any address. This one comes only from the member, encrypted.
-            case .control(let kind, _, let body): if kind == .status { take(body) }
+            // The transport hands up some kinds from any address. These two come only from the member, encrypted.
+            case .control(.status, _, let body): take(body)
+            case .control(.founding, _, let body): if let message = FoundingMessage.decode(body) { founding(message) }
+            case .control: break
             case .batch(let batch, _, let number, let frame):
                 take(UnsafeRawBufferPointer(start: frame + Limits.headerBytes, count: Int(batch.payloadBytes)))
                 network.provide(buffer: number, at: frame)
@@ -70,6 +74,8 @@ final class PeerLink {
         }
         hasMore = left == 0 || packetsLeft < 0
     }
+
+    func send(_ message: FoundingMessage) { network.send(.founding, to: other) { message.encode(into: &$0) } }
 
     /// A message that finds no room is lost, as on the wire.
     func send(_ message: UnsafeRawBufferPointer) {

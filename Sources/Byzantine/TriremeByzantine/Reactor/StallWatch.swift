@@ -2,6 +2,12 @@
 import TriremeByzantineCore
 
 struct StallWatch {
+    static let lostDisks: String =
+        "too many members have lost their disks: unless you can mount those again, write a backup with allowStale at each survivor, and found a new cluster from the newest by ByzantineBackup.isNewer"
+    static let otherHistory: String =
+        "the others have another history, from another founding with this clusterID: to join them, move this directory aside, and start with an empty one"
+    static let droppedDatagrams: String =
+        "drops the datagrams of others: compare clusterID, the public keys, the addresses, batchBytes, log and the service's types with theirs, and pass joinToken if only queries differ"
     private static let unheard: String =
         "the others do not get what it sends: check the firewalls and routes from this host to them"
 
@@ -21,15 +27,17 @@ struct StallWatch {
 
     /// What keeps a member from being ready, whether or not commands wait.
     ///
-    /// - Parameter dropsDatagrams: a silent member's datagrams keep coming, and do not decrypt.
-    func obstacle(_ report: CoreReport, dropsDatagrams: Bool) -> String? {
-        if report.members.count(where: \.isRecovering) > terms.faults {
-            return
-                "too many members have lost their disks: write a backup with allowStale at each survivor, and found a new cluster from the newest by ByzantineBackup.isNewer"
+    /// - Parameters:
+    ///   - absences: by member.
+    ///   - dropsDatagrams: a silent member's datagrams keep coming, and do not decrypt.
+    func obstacle(_ report: CoreReport, absences: [AbsenceWatch.Reason?], dropsDatagrams: Bool) -> String? {
+        if absences.count(where: { $0 == .otherHistory }) > terms.faults { return Self.otherHistory }
+        if zip(report.members, absences).count(where: { $0.isRecovering || $1 == .empty }) > terms.faults {
+            return Self.lostDisks
         }
         if report.members.count(where: \.isHeard) < terms.quorum {
             return dropsDatagrams
-                ? "it hears no quorum, and drops the datagrams of others: compare clusterID, the public keys, the addresses, batchBytes, log and the service's types with theirs, and pass joinToken if only queries differ"
+                ? "it hears no quorum, and " + Self.droppedDatagrams
                 : "it hears no quorum: check that the others run, and that their datagrams reach this host"
         }
         if report.members.count(where: { $0.isHeard && !$0.isRecovering }) < terms.quorum {

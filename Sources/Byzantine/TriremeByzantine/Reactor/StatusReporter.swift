@@ -1,6 +1,7 @@
 // Publishes a member's status, and logs what an operator has to know of its changes. The reactor's thread.
 import CTrireme
 import TriremeByzantineCore
+import TriremeCore
 
 struct StatusReporter {
     private static let everyNanoseconds: UInt64 = 20_000_000
@@ -14,11 +15,15 @@ struct StatusReporter {
     private var stalls: StallWatch
     /// By member.
     private var lags: [LagWatch]
+    private var absences: [AbsenceWatch]
+    private var dropCounts: [UInt64]
     /// For each member that is not heard, when its link dropped the first and the last datagram of a series.
     private var drops: [Int: (first: UInt64, last: UInt64)] = [:]
     private var hasWarnedOfStall: Bool = false
     /// Since when each trouble has lasted, by the core's clock. Those of a start or an upgrade pass by themselves.
     private var troubles: [String: UInt64] = [:]
+    /// Why the member has no history yet, and since when.
+    private var wait: (obstacle: String, since: UInt64) = ("", 0)
     private var loggedView: UInt64 = 0
     private var untimelySlot: UInt64 = 0
     private var dueAt: UInt64 = 0
@@ -32,6 +37,30 @@ struct StatusReporter {
         stalls = StallWatch(shared.setup.terms, timeout: shared.setup.settings.timeout)
         lags = Array(
             repeating: LagWatch(limitMicroseconds: stalls.limitMicroseconds), count: shared.setup.terms.members)
+        absences = Array(repeating: AbsenceWatch(), count: shared.setup.terms.members)
+        dropCounts = Array(repeating: 0, count: shared.setup.terms.members)
+    }
+
+    private var dropsDatagrams: Bool { drops.values.contains { $0.last - $0.first > Self.seriesNanoseconds } }
+
+    mutating func note(_ message: FoundingMessage, from member: Int, now: UInt64) {
+        absences[member].note(message, now: now)
+    }
+
+    /// For a member that has no core yet. Members that start together log nothing.
+    mutating func report(_ poll: HistoryPoll, _ links: [PeerLink]) -> ByzantineStatus {
+        now = trm_monotonic_nanoseconds()
+        var status: ByzantineStatus = ByzantineStatus(poll, shared.setup)
+        for link in links { status.members[link.peer].droppedDatagrams = link.droppedDatagrams }
+        for member in status.members { watchDrops(of: member) }
+        let obstacle: String = poll.obstacle(dropsDatagrams: dropsDatagrams)
+        (status.obstacle, status.joinToken) = (obstacle, joinToken)
+        shared.publish(status, now: now)
+        if obstacle != wait.obstacle { wait = (obstacle, now) }
+        if (now - wait.since) / 1_000 > stalls.limitMicroseconds {
+            warnRarely(obstacle, "this member is not ready, since \(obstacle)")
+        }
+        return status
     }
 
     /// Returns the status if a new one was due.
@@ -44,9 +73,13 @@ struct StatusReporter {
         let report = core()
         watchLags(report)
         var status = ByzantineStatus(report, shared.setup, tallies: runner.tallies, areBehind: lags.map(\.isBehind))
-        for link in links { status.members[link.peer].droppedDatagrams = link.droppedDatagrams }
-        let dropsDatagrams = drops.values.contains { $0.last - $0.first > Self.seriesNanoseconds }
-        status.obstacle = stalls.obstacle(report, dropsDatagrams: dropsDatagrams)
+        for link in links {
+            status.members[link.peer].droppedDatagrams = link.droppedDatagrams
+            status.members[link.peer].absence = absences[link.peer].reason(
+                isHeard: report.members[link.peer].isHeard, otherHistoryAt: link.otherHistoryAt, now: now)
+        }
+        status.obstacle = stalls.obstacle(
+            report, absences: status.members.map(\.absence), dropsDatagrams: dropsDatagrams)
         (status.stall, status.joinToken) = (stalls.reason(report, obstacle: status.obstacle), joinToken)
         status.isReady = status.isReady && status.stall == nil
         shared.publish(status, now: now)
@@ -135,10 +168,11 @@ struct StatusReporter {
                     "invalid \(member.id)",
                     "member \(member.id) sends invalid messages (\(member.invalidMessages) so far), which are dropped")
             }
-            if keepsDropping(member, formerCount: former?.droppedDatagrams ?? 0) {
+            watchDrops(of: member)
+            if member.absence == .otherHistory {
                 warnRarely(
-                    "dropped \(member.id)",
-                    "member \(member.id) is not heard, and datagrams on its link are dropped: compare clusterID, the public keys, the addresses, batchBytes, log and the service's types with its own; if only queries, replies or names of types have changed, start the new member in an empty directory, with joins: true and the joinToken of a member that is ready"
+                    "history \(member.id)",
+                    "member \(member.id) has another history, from another founding with this clusterID: both keep their data, and drop each other's datagrams; start the one that is out of date with an empty directory"
                 )
             } else if former?.isHeard == true, !member.isHeard {
                 warnRarely("silent \(member.id)", "member \(member.id) is silent")
@@ -147,12 +181,18 @@ struct StatusReporter {
     }
 
     /// Some datagrams are dropped whenever a member starts, so only a long series counts.
-    private mutating func keepsDropping(_ member: ByzantineStatus.Member, formerCount: UInt64) -> Bool {
-        if member.isHeard || now - (drops[member.id]?.last ?? now) > Self.seriesNanoseconds { drops[member.id] = nil }
-        guard !member.isHeard, member.droppedDatagrams > formerCount else { return false }
-        let first = drops[member.id]?.first ?? now
+    private mutating func watchDrops(of member: ByzantineStatus.Member) {
+        let formerCount: UInt64 = exchange(&dropCounts[member.id], with: member.droppedDatagrams)
+        let isExplained: Bool = member.isHeard || member.absence == .empty || member.absence == .otherHistory
+        if isExplained || now - (drops[member.id]?.last ?? now) > Self.seriesNanoseconds { drops[member.id] = nil }
+        guard !isExplained, member.droppedDatagrams > formerCount else { return }
+        let first: UInt64 = drops[member.id]?.first ?? now
         drops[member.id] = (first, now)
-        return now - first > Self.seriesNanoseconds
+        guard now - first > Self.seriesNanoseconds else { return }
+        warnRarely(
+            "dropped \(member.id)",
+            "member \(member.id) is not heard, and datagrams on its link are dropped: compare clusterID, the public keys, the addresses, batchBytes, log and the service's types with its own; if only queries, replies or names of types have changed, start the new member with the joinToken of a member that is ready"
+        )
     }
 
     /// Returns whether it has logged the line.

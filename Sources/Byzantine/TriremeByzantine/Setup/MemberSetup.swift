@@ -34,7 +34,7 @@ struct MemberSetup: Sendable {
 
     let configuration: Configuration
     let keys: ClusterKeys
-    /// With this program's types. A directory may have other ones, see ``underTerms(of:in:)``.
+    /// With this program's types. A directory may have other ones, see ``underTerms(of:history:in:)``.
     private(set) var terms: ClusterTerms
     let settings: MemberSettings
     /// Of the other members that have a name in the place of an address.
@@ -44,7 +44,9 @@ struct MemberSetup: Sendable {
     private let own: MemberKey
 
     var joinToken: String { JoinToken.text(foundingTypes: terms.types, sharedTypes: settings.sharedTypes) }
+    /// Enough to hash a snapshot. A member signs with ``signer(in:)``.
     var signer: Signer { Signer(keys, terms) }
+    func signer(in history: UInt64) -> Signer { Signer(keys, terms.tagged(with: history)) }
     var geometry: LogGeometry {
         LogGeometry(segmentBytes: configuration.segmentMebibytes << 20, segments: configuration.segments)
     }
@@ -167,8 +169,8 @@ struct MemberSetup: Sendable {
     }
 
     /// A directory's votes hold only under the terms under which they were cast. Those stay, where only queries or names have changed.
-    func underTerms(of log: LogContents, in directory: String) throws(TriremeError) -> MemberSetup {
-        guard let stored = log.state?.terms else { return self }
+    func underTerms(of log: LogContents, history: UInt64, in directory: String) throws(TriremeError) -> MemberSetup {
+        guard let stored = log.state?.terms.tagged(with: history) else { return self }
         var setup = self
         // Without a lock, nothing shows that the stored types are the cluster's.
         if log.sharedTypes == settings.sharedTypes, log.state?.lock != nil { setup.terms.types = stored.types }
@@ -197,5 +199,17 @@ struct MemberSetup: Sendable {
                 + "cluster from a backup; if the other members have the present ones, empty it and start with joins: true"
                 + forQueries
         )
+    }
+}
+
+extension ClusterTerms {
+    /// Mixes a history into the terms, or takes it out again. So a liar cannot replay what members have signed in another one.
+    ///
+    /// The history 0 changes nothing. Logs and backups store the terms, so they cannot get a field for it.
+    fileprivate func tagged(with history: UInt64) -> ClusterTerms {
+        let words: [UInt64] = types.words
+        var terms: ClusterTerms = self
+        terms.types = Hash(words[0] ^ history, words[1], words[2], words[3])
+        return terms
     }
 }
