@@ -93,12 +93,15 @@ struct LoadCluster {
         try await awaitHonestMembers()
         guard liar == .twins else { return }
         // Only one directory of a member founds the cluster, so the twin is a copy. Member 3 knows only the twin.
-        for place in [3, 0] { members[place].stop() }
+        for member in members { try await member.submit(Summing.Command()) }
+        for member in members { member.stop() }
         try FileManager.default.copyItem(atPath: "\(folder)/0", toPath: "\(folder)/4")
-        members[0] = try await start(0, in: folder)
-        configuration.members[0].address = "127.0.0.9"
-        members[3] = try await start(3, in: folder)
+        // The twin's start flushes the copy. That would hold up the writes of running members.
+        let address: String = exchange(&configuration.members[0].address, with: "127.0.0.9")
         members.append(try await start(4, in: folder))
+        members[3] = try await start(3, in: folder)
+        configuration.members[0].address = address
+        for place in 0..<3 { members[place] = try await start(place, in: folder) }
         try await awaitHonestMembers()
     }
 
