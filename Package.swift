@@ -128,6 +128,7 @@ let byzantine = layer(
     module("TriremeByzantineCore"),
     module(
         "TriremeByzantine", "CTrireme", "Trireme", "TriremeByzantineCore", "TriremeByzantineTraitCheck", "TriremeCore",
+        "TriremeExecution",
         "TriremePlacement", "TriremeRuntime", "TriremeStorage", "TriremeTransport", encryption, logging),
     .target(name: "TriremeByzantineTraitCheck", path: "TraitCheck"))
 

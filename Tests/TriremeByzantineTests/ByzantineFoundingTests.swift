@@ -60,13 +60,24 @@ import TriremeEncryption
         defer { for member in members { member.stop() } }
         try await members[3].submit(.book(5))
         // The command is then in this member's stored snapshot.
+        for _ in 0..<5 { try await members[3].submit(.book(0)) }
         try await members[3].backup(to: firms.folder + "/backup")
+        var events = members[3].events(after: nil).makeAsyncIterator()
+        let position: FeedPosition? = try await events.next()?.position
         for member in members { member.stop() }
         try firms.erase(0, 1, 2)
         try firms.move("3", to: "former")
 
         members = try await firms.found()
         try await members[1].submit(.book(7))
+        events = members[1].events(after: position).makeAsyncIterator()
+        #expect(await refusal { try await events.next() }.contains("founded again"))
+        try await eventually { members[1].status.stableSlot > 0 }
+        try await members[1].backup(to: firms.folder + "/later", allowStale: true)
+        let backups = try ["/backup", "/later"].map {
+            try ByzantineBackup(path: firms.folder + $0, of: firms.configuration)
+        }
+        #expect(backups[1].isNewer(than: backups[0]) && !backups[0].isNewer(than: backups[1]))
         members[3].stop()
         try firms.move("3", to: "present")
         try firms.move("former", to: "3")

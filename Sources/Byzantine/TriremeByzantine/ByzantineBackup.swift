@@ -44,6 +44,10 @@ public struct ByzantineBackup: Sendable {
     ///
     /// Among stale backups the slot does not tell. One may end with blocks that a later leader has replaced.
     public func isNewer(than other: ByzantineBackup) -> Bool {
+        // A cluster that was founded again uses the same views and slots.
+        guard contents.terms == other.contents.terms else {
+            return snapshot.checkpoint.block.time > other.snapshot.checkpoint.block.time
+        }
         guard let view = contents.tail?.log.view, let otherView = other.contents.tail?.log.view else {
             return slot > other.slot
         }

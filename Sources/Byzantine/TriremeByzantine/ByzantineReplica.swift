@@ -35,7 +35,7 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
     ///   - joins: makes the directory of a member that has lost its own, and never founds. The member fetches a snapshot, and then votes again.
     ///   - joinToken: another member's ``ByzantineStatus/joinToken``. A first start needs it once this program has other queries, replies or
     ///     names of types than the founders had.
-    ///   - backup: with `format`, the state with which a new cluster begins. A cluster that exists ignores it.
+    ///   - backup: with `format`, the state with which a new cluster begins. A member that joins a running cluster only checks it.
     ///   - service: in its initial state, the same at every member.
     ///   - onFailure: called if the member ends by itself, as when its disk fails.
     /// - Throws: also `invalidConfiguration` or `invalidArgument` for a setting or a kind of service that is not offered, by its name.

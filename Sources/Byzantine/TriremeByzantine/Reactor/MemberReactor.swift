@@ -90,6 +90,7 @@ final class MemberReactor {
         if let loss = found.loss { shared.log(.warning, "this member may have lost votes, since \(loss)") }
         let signer: Signer = setup.signer(in: disk.log.history.id)
         for link in links { link.network.history = disk.log.history.id }
+        shared.events.use(disk.log.history)
         let snapshot: Snapshot = if let known = found.snapshot { known } else { try runner.founding(from: nil, signer) }
         let core = ByzantineCore(
             setup.settings, signer, snapshot: snapshot, log: found.contents, hasLostVotes: found.loss != nil,
@@ -100,7 +101,12 @@ final class MemberReactor {
     /// The backup replaces the service's state, so the initial one is taken first.
     private func firstStates(from backup: ByzantineBackup?) throws(TriremeError) -> FirstStates {
         let initial: Snapshot = try runner.founding(from: nil, setup.signer)
-        return (initial, backup == nil ? initial : try runner.founding(from: backup, setup.signer))
+        guard let backup else { return (initial, initial) }
+        do { return (initial, try runner.founding(from: backup, setup.signer)) } catch {
+            throw TriremeError(
+                error.code, error.sentence + ". If the cluster runs already, start this member without backup",
+                cause: error)
+        }
     }
 
     private func openLinks() throws(TriremeError) {

@@ -1,6 +1,8 @@
 // The newest events of a member, in memory. The reactor's thread adds them, and any task reads them.
 import Synchronization
 import TriremeByzantineCore
+import TriremeCore
+import TriremeExecution
 
 final class EventStore: Sendable {
     typealias Entry = FeedEntry<[UInt8]>
@@ -9,6 +11,8 @@ final class EventStore: Sendable {
     private static let entriesAtOnce: Int = 256
 
     private struct State {
+        /// Says which cluster the positions name. Consumers wait until its history is settled.
+        var facts: FeedFacts
         var entries: ArraySlice<Entry> = []
         var bytes: Int = 0
         /// Every event after this one is here; `nil` where none was ever dropped.
@@ -21,16 +25,37 @@ final class EventStore: Sendable {
         var endReason: TriremeError?
     }
 
-    private let cluster: ClusterID
     private let limitBytes: Int
-    private let state: Mutex<State> = Mutex(State())
+    private let state: Mutex<State>
 
-    init(cluster: ClusterID, limitBytes: Int) { (self.cluster, self.limitBytes) = (cluster, limitBytes) }
+    init(cluster: ClusterID, limitBytes: Int) {
+        var facts = FeedFacts(cluster: cluster)
+        facts.history = ClusterHistory(.empty)
+        self.limitBytes = limitBytes
+        state = Mutex(State(facts: facts))
+    }
 
     // MARK: The reactor's thread
 
+    /// The events that are here already come from a stale backup's commands, which a founder executes before it has a history.
+    func use(_ history: ClusterHistory) {
+        wake { state in
+            state.facts.history = history
+            let facts: FeedFacts = state.facts
+            state.floor = state.floor.map { FeedPosition($0.place, in: facts) }
+            state.entries =
+                state.entries.map {
+                    Entry(
+                        position: FeedPosition($0.position.place, in: facts), timestamp: $0.timestamp, session: nil,
+                        version: $0.version, value: $0.value)
+                }[...]
+            return true
+        }
+    }
+
     /// A timer's events stand at the first command of the batch before which it has fired.
     func add(_ events: borrowing EventWriter, of block: Block, firstIndex: UInt32) {
+        let cluster: ClusterID = state.withLock { $0.facts.cluster }
         var (offset, added) = (0, [Entry]())
         while let (cause, bytes) = events.event(at: &offset) {
             let (index, last) = (cause.index ?? firstIndex, added.last?.position)
@@ -56,7 +81,7 @@ final class EventStore: Sendable {
     func noteRestore(at slot: UInt64, from former: UInt64) {
         state.withLock { state in
             (state.entries, state.bytes, state.hasNews) = ([], 0, true)
-            state.floor = FeedPosition(cluster: cluster, slot: slot, index: .max, number: .max)
+            state.floor = FeedPosition(.end(of: slot), in: state.facts)
             if slot <= former { state.retractions += 1 }
         }
     }
@@ -86,12 +111,6 @@ final class EventStore: Sendable {
     ///
     /// - Parameter retractions: as they were when the consumer began.
     func entries(after position: FeedPosition?, retractions: Int) async throws(TriremeError) -> ArraySlice<Entry> {
-        if let other = position?.cluster, other != cluster {
-            throw TriremeError(
-                .invalidArgument,
-                "the position is of cluster \(other), and this is \(cluster): begin with nil, or with a query's position"
-            )
-        }
         while !Task.isCancelled {
             if let found = try state.withLock({ Self.look(after: position, retractions, $0) })?.get() { return found }
             let ticket = state.withLock { state in
@@ -120,7 +139,18 @@ final class EventStore: Sendable {
     private static func look(after position: FeedPosition?, _ retractions: Int, _ state: State) -> Result<
         ArraySlice<Entry>, TriremeError
     >? {
-        if let floor = state.floor, position.map({ $0 < floor }) != false || retractions != state.retractions {
+        guard state.facts.history.isSettled else { return state.endReason.map { .failure($0) } }
+        if let position, !state.facts.continues(position.cluster, at: position.place) {
+            let isOfThisFile: Bool = state.facts.isSomeHistory(position.cluster)
+            return .failure(
+                TriremeError(
+                    .invalidArgument,
+                    "the position is \(isOfThisFile ? "from before this cluster was founded again" : "of the other cluster \(position.cluster)"): "
+                        + "begin with nil, or with a query's position"))
+        }
+        if let floor = state.floor,
+            position.map({ $0.place < floor.place }) != false || retractions != state.retractions
+        {
             return .failure(
                 TriremeError(
                     .trimmed,
@@ -130,7 +160,7 @@ final class EventStore: Sendable {
         var (low, high) = (state.entries.startIndex, state.entries.endIndex)
         while low < high, let position {
             let middle = (low + high) / 2
-            if state.entries[middle].position <= position { low = middle + 1 } else { high = middle }
+            if state.entries[middle].position.place <= position.place { low = middle + 1 } else { high = middle }
         }
         guard low < state.entries.endIndex else { return state.endReason.map { .failure($0) } }
         return .success(Array(state.entries[low...].prefix(entriesAtOnce))[...])

@@ -18,7 +18,7 @@ package struct FeedFacts: Equatable, Sendable {
     package var eras: [Era] = []
     package var holds: [Hold] = []
 
-    init(cluster: ClusterID) { configured = cluster }
+    package init(cluster: ClusterID) { configured = cluster }
 
     /// What the positions of new entries name. A second founding uses the same slots again, so it must not use the same name.
     package var cluster: ClusterID { configured.tagged(with: history.id) }
