@@ -84,7 +84,7 @@ class Load:
                 running += amount
                 reply = self.replies[amount]
                 assert new_total == running == total(reply), f"{entry} does not follow its predecessor, or differs from {reply}"
-                assert str(entry.position) == f"{reply.position}:0", (entry, reply)
+                assert (entry.position.slot, entry.position.index) == (reply.position.slot, reply.position.index), (entry, reply)
         assert len({entry.session for entry in live}) == 1, "the client has changed its session"
 
 

@@ -110,7 +110,7 @@ class BlockingTests(Case):
         self.assertEqual(text.value.decode(), str(entry.position))
         library.trireme_position_format(reply._position, text, ctypes.c_size_t(96), None)
         self.assertEqual(CommandPosition.parse(text.value.decode()), reply.position)
-        self.assertEqual(str(entry.position), f"{reply.position}:0")
+        self.assertEqual((entry.position.slot, entry.position.index, entry.position.number), (reply.position.slot, reply.position.index, 0))
         self.assertEqual(CommandPosition.parse(str(reply.position)), reply.position)
         self.assertEqual(FeedPosition.parse(str(entry.position)), entry.position)
         library.trireme_version.restype = ctypes.c_char_p

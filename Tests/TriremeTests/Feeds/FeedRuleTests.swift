@@ -204,7 +204,7 @@ import TriremeRuntime
         for _ in 0..<2 {
             try cluster.restartAll()
             let facts = cluster[0].host.feedBoard.facts
-            #expect((1...3).map { facts.cluster(of: $0).low } == [1, 1, 2])
+            #expect((1...3).map { facts.cluster(of: .end(of: $0)).low } == [1, 1, 2])
             #expect((2...3).map { facts.continues(ClusterID(high: 0, low: 1), at: .end(of: $0)) } == [true, false])
         }
     }
@@ -246,7 +246,7 @@ import TriremeRuntime
             try cluster.restartAll()
         }
         let facts = cluster[0].host.feedBoard.facts
-        #expect((1...6).map { facts.cluster(of: $0).low } == [1, 1, 2, 2, 3, 3])
+        #expect((1...6).map { facts.cluster(of: .end(of: $0)).low } == [1, 1, 2, 2, 3, 3])
         let known = [(1, 2), (1, 3), (2, 4), (2, 5), (3, 99), (4, 1)].map {
             facts.continues(ClusterID(high: 0, low: $0), at: .end(of: $1))
         }

@@ -11,7 +11,7 @@ public struct FeedBounds: Hashable, Sendable {
 
 extension FeedPosition {
     package init(_ place: FeedPlace, in facts: FeedFacts) {
-        self.init(cluster: facts.cluster(of: place.slot), slot: place.slot, index: place.index, number: place.number)
+        self.init(cluster: facts.cluster(of: place), slot: place.slot, index: place.index, number: place.number)
     }
     package var place: FeedPlace { FeedPlace(slot: slot, index: index, number: number) }
 }

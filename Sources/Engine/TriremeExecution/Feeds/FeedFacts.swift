@@ -23,8 +23,10 @@ package struct FeedFacts: Equatable, Sendable {
     /// What the positions of new entries name. A second founding uses the same slots again, so it must not use the same name.
     package var cluster: ClusterID { configured.tagged(with: history.id) }
 
-    /// The cluster that has ordered a slot.
-    package func cluster(of slot: UInt64) -> ClusterID { eras.first { slot <= $0.lastSlot }?.cluster ?? cluster }
+    /// The cluster that has ordered a place. The place after a command has the name that the command's own position has.
+    package func cluster(of place: FeedPlace) -> ClusterID {
+        eras.first { place.slot <= $0.lastSlot }?.cluster ?? (place.number == .max ? configured : cluster)
+    }
 
     /// Whether this cluster's order contains, or will contain, that place of a cluster.
     package func continues(_ other: ClusterID, at place: FeedPlace) -> Bool {
