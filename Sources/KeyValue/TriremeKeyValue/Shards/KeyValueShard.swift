@@ -43,8 +43,10 @@ package struct KeyValueShard: StateMachine, ~Copyable {
 
     package var newestVersion: Int { store.newestVersion }
     package var digest: UInt64 {
+        // The closures keep the encoders from being built here. That takes so long that the replica would put off its next digests.
         let own =
-            queued(sessions: .init()).map(Self.queuedWire.digest) ?? participant.stored.map(Self.storedWire.digest) ?? 0
+            queued(sessions: .init()).map { Self.queuedWire.digest(of: $0) }
+            ?? participant.stored.map { Self.storedWire.digest(of: $0) } ?? 0
         return store.digest &+ sessions.digest &+ own
     }
     /// `nil` where the state is as an earlier program has it.
