@@ -27,14 +27,19 @@ run 0 1 2
 vote 0 1 2
 write 0 east
 end 0 1 2
-rm -r "${DIR:?}"/{0,1}
+for member in 0 1; do mv "$DIR/$member" "$DIR/volume-$member"; done
 run 0 1
 tells 0 'waits for member 2'
 waits 0 1
 run 2
-tells 0 'the cluster exists already'
+for member in 0 1; do tells $member 'too few members with data answer'; done
 waits 0 1
-say "founding: two empty members found nothing beside a survivor"
+end 0 1
+for member in 0 1; do rm -r "${DIR:?}/$member" && mv "$DIR/volume-$member" "$DIR/$member"; done
+run 0 1
+vote 0 1
+reads east 0 1
+say "founding: two empty members found nothing beside a survivor, and return with their volumes"
 
 end 0 1 2
 mv "$DIR/2" "$DIR/survivor"

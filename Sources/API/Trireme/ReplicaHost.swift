@@ -105,6 +105,7 @@ package final class ReplicaHost: Sendable {
             configuration, dataDirectory: dataDirectory, logDevice: chosen.logDevice, logger: log.relayed)
         chosen.newHistory = try newHistory(
             in: dataDirectory, format: format, joins: joins, configuration, identity: chosen.identity)
+        chosen.engine.replacesMember = joins && !format
         try OutgrownMark(in: dataDirectory).check()
         var schemas =
             isWitness ? SchemaSettings() : try SchemaSettings(for: machine, configuration, directory: dataDirectory)

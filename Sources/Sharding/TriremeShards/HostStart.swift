@@ -84,8 +84,8 @@ package struct ShardStart: Sendable {
 
     package func replica(_ machine: StateMachines) async throws(TriremeError) -> Replica {
         try await Replica(
-            part.configuration, id: part.member, dataDirectory: part.directory, format: mode == .format,
-            joins: mode == .join, machine: machine, placement: part.placement,
+            part.configuration, id: part.member, dataDirectory: part.directory, format: mode.formats,
+            joins: mode.joins, machine: machine, placement: part.placement,
             beforeVoting: beforeVoting, lead: lead, keeping: keeping, logger: logger, wording: wording,
             onFailure: onFailure)
     }

@@ -73,6 +73,8 @@ public struct EngineSettings: Sendable {
     public var scrubNanoseconds: UInt64 = 86_400_000_000_000
     /// How often ``CopyGuard`` looks at the others' progress. It stores progress after 4 to 40 looks. 0: never.
     public var sightingNanoseconds: UInt64 = 0
+    /// The operator has said that this member's data is lost. So a new directory takes its place even where the others cannot readmit it.
+    public var replacesMember: Bool = false
 
     /// Batches that threads beside the reactor are given ahead at most: enough that they work on while the reactor is busy, and few enough
     /// that commands wait no longer than they must.

@@ -18,6 +18,7 @@ final class HistorySearch {
 
     private let configuration: CoreConfiguration
     private let base: UInt64
+    private let replacesMember: Bool
     private var random: CoreRandom
     private var agreement: HistoryAgreement
     private var inquiry: JoinInquiry?
@@ -37,6 +38,7 @@ final class HistorySearch {
     init(stored: ClusterHistory, restored: SnapshotDescription?, _ settings: EngineSettings) {
         random = CoreRandom(seed: settings.seed ^ 0x48_4953_544F_5259)
         (configuration, base) = (settings.core, restored.map { max(1, $0.slot &+ $0.cut.timestamp) } ?? 0)
+        replacesMember = settings.replacesMember
         agreement = Self.agreement(from: stored, configuration, base, &random)
     }
 
@@ -47,7 +49,11 @@ final class HistorySearch {
     }
 
     /// Call it before the first turn. The search repeats the question until it is answered.
-    func require(_ askHost: @escaping () -> FoundingPermit) { (self.askHost, permit) = (askHost, .pending("")) }
+    ///
+    /// A restored directory asks nobody. Its host may have run empty before the restore, which would pass for a loss.
+    func require(_ askHost: @escaping () -> FoundingPermit) {
+        if base == 0 { (self.askHost, permit) = (askHost, .pending("")) }
+    }
 
     var isJoining: Bool { agreement.stored.stage == .joining || agreement.existing != nil }
     var dueAt: UInt64 { joiningAs == nil ? min(sendAt, inquiry?.dueAt ?? .max) : sendAt }
@@ -88,6 +94,13 @@ final class HistorySearch {
             joiningAs = inquiry?.turn(others: others, now: now, wallClock: wallClock, network: &network)
             if joiningAs != nil, inquiry?.hasFoundLife == false { searchAgain(network: &network) }
             if joiningAs != nil, inquiry?.isUnanswered == true, !others.isEmpty { tally.note(Self.unanswered) }
+            // A join closes the member's former directory for good. That may only be unmounted, and too few others may be left without it.
+            if joiningAs != nil, !replacesMember, inquiry?.isUnanswered == false,
+                inquiry?.hasFoundQuorum(of: others) == false
+            {
+                (joiningAs, inquiry) = (nil, JoinInquiry(configuration, now: now))
+                tell(Self.tooFewAnswers, tally: &tally)
+            }
         }
         if unstored == nil { unstored = nextRecord }
         guard now >= sendAt else { return }
@@ -158,7 +171,15 @@ final class HistorySearch {
         } else {
             return
         }
+        tell(obstacle, tally: &tally)
+    }
+    private func tell(_ obstacle: Sentence, tally: inout Tally) {
         if exchange(&toldObstacle, with: obstacle) != obstacle { tally.note(obstacle) }
+    }
+
+    private static var tooFewAnswers: Sentence {
+        "join: the cluster exists already, and too few members with data answer, so this empty replica waits. Start the others, or restart it with "
+            + "its volume mounted. If only its cluster file is old, empty its directory, and start with \(.join). If most members' data is lost, \(Advice.rescue)"
     }
 
     private static var unanswered: Sentence {

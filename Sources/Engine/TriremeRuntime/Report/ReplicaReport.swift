@@ -327,7 +327,7 @@ public enum Readiness: UInt64, Sendable, CaseIterable {
     case snapshotFails = 15
     /// Its directory is new, and it waits for all founders.
     case founding = 17
-    /// Its directory is new, and it waits for a member that has the cluster's data.
+    /// Its directory is new, and it waits for a quorum that has the cluster's data.
     case joining = 18
     /// Its directory was copied, and it waits for every voter's answer.
     case copied = 19
@@ -360,7 +360,7 @@ public enum Readiness: UInt64, Sendable, CaseIterable {
         case .snapshotFails: Standstill.snapshotFails.sentence
         case .founding:
             "its directory is new, and a cluster begins only when all founders run with the same first state; its log says who does not"
-        case .joining: "its directory is new, and it waits for a member that has the cluster's data"
+        case .joining: "its directory is new, and it waits for a quorum that has the cluster's data"
         case .copied:
             "its directory was copied or moved, so it asks every voter whether the copy is old; its log says who is silent"
         case .readmitting: "it has lost its votes, and waits for the other members to readmit it"

@@ -64,7 +64,7 @@ struct ServedReplica: Sendable {
         let host: ReplicaHost
         do {
             host = try ReplicaHost.start(
-                configuration, replica: id, dataDirectory: directory, format: mode == .format, joins: mode == .join,
+                configuration, replica: id, dataDirectory: directory, format: mode.formats, joins: mode.joins,
                 machine: .keyValue(configuration, figures, signal: shard.map { $0.signals[$0.id] }),
                 countersPath: directory + "/counters",
                 placement: placement, logger: logger,

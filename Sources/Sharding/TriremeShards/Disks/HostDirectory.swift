@@ -9,7 +9,14 @@ import TriremeStorage
 /// Holds the directory's lock, and keeps its ``HostRecord``.
 package final class HostDirectory: Sendable {
     /// What a start does with a shard's directory.
-    package enum Mode: Sendable { case open, format, join }
+    package enum Mode: Sendable {
+        case open, format, join
+        /// As `format`, but the replica never founds its shard.
+        case formatToJoin
+
+        package var formats: Bool { self == .format || self == .formatToJoin }
+        package var joins: Bool { self == .join || self == .formatToJoin }
+    }
 
     private static let lockTimeout: Duration = .seconds(5)
 
@@ -89,7 +96,7 @@ package final class HostDirectory: Sendable {
         // An empty directory beside shards that have run may be a disk that is not mounted.
         let isFounding = entries.contains { $0.shard == shard && $0.stage == .founding }
         // ◆ A restored cluster never begins empty. Only the cluster's ID has that mark, so the shard's replica cannot know.
-        if format, isFounding { return identity.beginsWithBackup ? .join : .format }
+        if format, isFounding { return identity.beginsWithBackup ? .formatToJoin : .format }
         if !hasRun, let refusal = identity.refusalOfEmptyStart(at: directory) {
             throw TriremeError(.dataDirectory, "\(refusal)")
         }
