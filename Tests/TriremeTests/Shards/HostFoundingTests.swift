@@ -33,6 +33,26 @@ extension ShardHostTests {
             try await eventually { mounted.replicas[0]?.host.board.report.readiness == .ready }
         }
 
+        @Test func aHostWhoseVolumeReturnsIsAKeeperAgain() async throws {
+            let cluster = try Hosts(3, shards: [[0, 1, 2]], durability: .disk)
+            _ = try await cluster.found(TransactionExamples.Bank())
+            let (path, volume) = (cluster.directory + "/2", cluster.directory + "/volume")
+            func isKeeper() throws -> Bool {
+                let copies = try [0, 2].map {
+                    try DirectoryFile(in: "\(cluster.directory)/\($0)", of: cluster.configuration.clusterID).read()
+                }
+                return copies[0]?.directory?.records.keepers.contains { $0.number == copies[1]?.incarnation } == true
+            }
+            for isMounted in [false, true] {
+                try await eventually { try isKeeper() }
+                cluster.running.removeValue(forKey: 2)?.stop()
+                if isMounted { try FileManager.default.removeItem(atPath: path) }
+                try FileManager.default.moveItem(atPath: isMounted ? volume : path, toPath: isMounted ? path : volume)
+                _ = try await cluster.start(2, format: true, service: TransactionExamples.Bank())
+            }
+            try await eventually { try isKeeper() }
+        }
+
         @Test func aRestoredClusterIsNotFoundedEmpty() async throws {
             let cluster = try Hosts(1, shards: [[0], [0]], durability: .disk)
             cluster.configuration.clusterID = try #require(ClusterID(LogIdentity.drawCluster(backupChecksum: 7)))

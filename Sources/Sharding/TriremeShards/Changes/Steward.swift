@@ -230,7 +230,12 @@ package final class Steward: Sendable {
         case .foundDirectory: break
         case .enrol, .takeAdditions:
             let (file, own, incarnation) = (base.store.file, base.configuration.member(id), base.store.incarnation)
+            var isCurrent: Bool = true
             if duty == .enrol {
+                // A stale copy may still have this incarnation, where the newest version has another one.
+                let keepers: [Int] = directory.records.keepers.map(\.host)
+                let agreeing: [Int] = await proposer.fetch(from: keepers) + [id]
+                isCurrent = 2 * keepers.count(where: agreeing.contains) > keepers.count
                 try await awayFromTasks { [base] in
                     Result { () throws(TriremeError) in try base.founding.storeLoss(by: directory) }
                 }.get()
@@ -241,7 +246,7 @@ package final class Steward: Sendable {
                     directory.takeAdditions(of: file)
                 }
             }
-            state.withLock { if incarnation == base.store.incarnation { $0.done.insert(duty) } }
+            state.withLock { if isCurrent, incarnation == base.store.incarnation { $0.done.insert(duty) } }
         case .renew:
             guard await base.keepers.renew() else { break }
             state.withLock { _ = $0.done.remove(.enrol) }
