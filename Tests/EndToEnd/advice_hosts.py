@@ -180,7 +180,7 @@ def damaged_record(loses_shard: bool, cluster: Hosts) -> None:
     if loses_shard:
         shutil.rmtree(cluster.directory(2) / "shard-1")
         cluster.start(2)
-        cluster.says(2, "once with --join")
+        cluster.says(2, "--join")
         cluster.stop(2)
     cluster.start(2, flag="--join" if loses_shard else "")
 
