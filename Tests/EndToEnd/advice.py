@@ -307,7 +307,9 @@ def killed_and_lost(cluster: Cluster) -> None:
     cluster.stop(*cluster.members)
     cluster.empty(0, 1)
     cluster.start(*cluster.members, flag="--format")
-    leave_lost_quorum(cluster, 2)
+    cluster.says(0, "too few members with data answer")
+    cluster.says(0, RESCUE)
+    rescue(cluster, 2)
 
 
 def emptied(count: int, cluster: Cluster) -> None:
