@@ -99,3 +99,18 @@ rm "$DIR/1/origin"
 run 1
 write 1 moved
 say "founding: the operator accepts a moved directory while a member is lost"
+
+change() { eventually 60 "$TRIREME" member "$@" --data "$DIR/1" >"$WORK/member.log" 2>&1 || die "member $*: $(cat "$WORK/member.log")"; }
+run 2
+vote 2
+change add --address 127.0.0.1
+"$TRIREME" member file --data "$DIR/1" >"$DIR/grown.json"
+start 3 grown --join
+vote 3
+change remove 0
+"$TRIREME" member file --data "$DIR/1" >"$DIR/changed.json"
+end 2
+rm -r "${DIR:?}/2"
+start 2 changed --format
+reads moved 2
+say "founding: after the members have changed, an empty one waits for the present ones only"

@@ -88,6 +88,9 @@ extension ReactorOptions {
             case .automatic: .automatic
             }
         engine.sightingNanoseconds = 250_000_000
+        if configuration.founded != nil {
+            engine.listedQuorums = try? configuration.listedQuorums.checked(among: configuration.acceptors).quorums
+        }
         engine.catchUpPercent = configuration.catchUpPercent
         engine.waitsForSlowMembers = configuration.waitsForSlowMembers
         engine.refusesWhenDiverged = configuration.onDivergence == .refuse || configuration.alwaysRefusesOnDivergence

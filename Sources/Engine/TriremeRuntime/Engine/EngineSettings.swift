@@ -75,6 +75,8 @@ public struct EngineSettings: Sendable {
     public var sightingNanoseconds: UInt64 = 0
     /// The operator has said that this member's data is lost. So a new directory takes its place even where the others cannot readmit it.
     public var replacesMember: Bool = false
+    /// The quorums that the cluster file lists, if members have changed since the founding. Only a new directory needs them.
+    public var listedQuorums: Quorums?
 
     /// Batches that threads beside the reactor are given ahead at most: enough that they work on while the reactor is busy, and few enough
     /// that commands wait no longer than they must.

@@ -19,6 +19,9 @@ final class HistorySearch {
     private let configuration: CoreConfiguration
     private let base: UInt64
     private let replacesMember: Bool
+    private let quorums: Quorums
+    /// Once too few have answered, silence does not end the wait either.
+    private var waitsForQuorum: Bool = false
     private var random: CoreRandom
     private var agreement: HistoryAgreement
     private var inquiry: JoinInquiry?
@@ -38,7 +41,7 @@ final class HistorySearch {
     init(stored: ClusterHistory, restored: SnapshotDescription?, _ settings: EngineSettings) {
         random = CoreRandom(seed: settings.seed ^ 0x48_4953_544F_5259)
         (configuration, base) = (settings.core, restored.map { max(1, $0.slot &+ $0.cut.timestamp) } ?? 0)
-        replacesMember = settings.replacesMember
+        (replacesMember, quorums) = (settings.replacesMember, settings.listedQuorums ?? settings.core.quorums)
         agreement = Self.agreement(from: stored, configuration, base, &random)
     }
 
@@ -93,14 +96,14 @@ final class HistorySearch {
         if joiningAs == nil {
             joiningAs = inquiry?.turn(others: others, now: now, wallClock: wallClock, network: &network)
             if joiningAs != nil, inquiry?.hasFoundLife == false { searchAgain(network: &network) }
-            if joiningAs != nil, inquiry?.isUnanswered == true, !others.isEmpty { tally.note(Self.unanswered) }
             // A join closes the member's former directory for good. That may only be unmounted, and too few others may be left without it.
-            if joiningAs != nil, !replacesMember, inquiry?.isUnanswered == false,
-                inquiry?.hasFoundQuorum(of: others) == false
+            if joiningAs != nil, !replacesMember, waitsForQuorum || inquiry?.isUnanswered == false,
+                inquiry?.hasFound(quorums) == false
             {
-                (joiningAs, inquiry) = (nil, JoinInquiry(configuration, now: now))
+                (joiningAs, inquiry, waitsForQuorum) = (nil, JoinInquiry(configuration, now: now), true)
                 tell(Self.tooFewAnswers, tally: &tally)
             }
+            if joiningAs != nil, inquiry?.isUnanswered == true, !others.isEmpty { tally.note(Self.unanswered) }
         }
         if unstored == nil { unstored = nextRecord }
         guard now >= sendAt else { return }

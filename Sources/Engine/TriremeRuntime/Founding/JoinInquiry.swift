@@ -11,7 +11,6 @@ struct JoinInquiry {
 
     private let me: ReplicaID
     private let founders: Int
-    private let quorums: Quorums
     private let question: Recall
     private var choice: JoinEpoch
     private var askAt: UInt64
@@ -22,7 +21,6 @@ struct JoinInquiry {
 
     init(_ core: CoreConfiguration, now: UInt64) {
         (me, founders, choice) = (core.me, core.members, JoinEpoch(founding: core.epoch))
-        quorums = core.quorums
         // The question names no incarnation, so it changes nothing at the members.
         question = Recall(generation: .zero, epoch: core.epoch)
         (startedAt, askAt, endAt) = (now, now, now + Self.timeoutNanoseconds)
@@ -32,8 +30,9 @@ struct JoinInquiry {
     var isUnanswered: Bool { choice.answered.isEmpty }
 
     /// Whether those who have answered can do without this member's former data, as a readmission needs it.
-    func hasFoundQuorum(of others: MemberSet) -> Bool {
-        others.isSubset(of: choice.answered) || quorums.isClassic(choice.answered) && quorums.isPhase1(choice.answered)
+    func hasFound(_ quorums: Quorums) -> Bool {
+        quorums.seats.allSatisfy { $0 == me || choice.answered.contains($0) }
+            || quorums.isClassic(choice.answered) && quorums.isPhase1(choice.answered)
     }
 
     /// A member of the history has spoken, if only to say that this machine is none.

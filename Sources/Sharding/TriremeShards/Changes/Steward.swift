@@ -237,7 +237,9 @@ package final class Steward: Sendable {
                 let agreeing: [Int] = await proposer.fetch(from: keepers) + [id]
                 isCurrent = 2 * keepers.count(where: agreeing.contains) > keepers.count
                 try await awayFromTasks { [base] in
-                    Result { () throws(TriremeError) in try base.founding.storeLoss(by: directory) }
+                    Result { () throws(TriremeError) in
+                        try base.founding.storeLoss(by: base.store.directory ?? directory)
+                    }
                 }.get()
             }
             try await proposer.change { directory in
