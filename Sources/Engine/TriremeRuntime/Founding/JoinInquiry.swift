@@ -31,7 +31,7 @@ struct JoinInquiry {
 
     /// Whether those who have answered can do without this member's former data, as a readmission needs it.
     func hasFound(_ quorums: Quorums) -> Bool {
-        quorums.seats.allSatisfy { $0 == me || choice.answered.contains($0) }
+        quorums.seats.count > 1 && quorums.seats.allSatisfy { $0 == me || choice.answered.contains($0) }
             || quorums.isClassic(choice.answered) && quorums.isPhase1(choice.answered)
     }
 
