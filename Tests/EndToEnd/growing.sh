@@ -206,3 +206,18 @@ is_told 2
 ! "$TRIREME" recover --from "$DIR/2" >"$WORK/tool.log" 2>&1 || die "recover takes a witness's directory"
 grep -q witness "$WORK/tool.log" || die "recover does not say why: $(cat "$WORK/tool.log")"
 say "growing: two voters and a witness survived the loss of either voter"
+
+# A join would close the only directory that can vote.
+for id in 0 1; do kill_it "$id"; done
+found alone 1 '"log": {"segmentMebibytes": 1, "segments": 8}, "encryption": "off"'
+start 0 --config "$DIR/founding.json" --format
+eventually 60 sets 0 founded || die "the founder takes no write"
+add 0 1 learner
+"$TRIREME" member file --data "$DIR/0" >"$DIR/two.json"
+kill_it 0
+start new-0 --config "$DIR/two.json" --replica 0 --format
+eventually 30 grep -q 'too few members with data answer' "$(log_of new-0)" || die "an empty only voter does not wait"
+kill_it 0
+start 0 --config "$DIR/two.json" --replica 0 --format
+eventually 30 sets 0 mounted || die "the only voter does not return with its volume"
+say "growing: an only voter whose volume was not mounted did not join its learner"
