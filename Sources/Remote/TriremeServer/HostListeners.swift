@@ -69,6 +69,8 @@ package final class HostListeners: Sendable {
             if mailbox != nil { directory.add(replica, shard: shard, at: listener.address) }
             listeners.withLock { $0[shard] = listener }
         } catch {
+            // A replica may end as soon as it hears the others. Its own failure then tells why, as it does a moment later.
+            guard !replica.hasEnded else { return }
             // Nobody has asked for this port, so the shard runs without it.
             guard mailbox == nil else { throw error }
             replica.host.warn("hosts: other hosts cannot reach this replica (\(error))")
