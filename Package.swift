@@ -269,7 +269,8 @@ let tests = layer(
     .testTarget(
         name: "TriremeCoreTests", dependencies: ["CoreCluster", "TriremeCore"], exclude: ["README.md"],
         resources: [.copy("Transcripts")], swiftSettings: unoptimized),
-    suite("TriremeWireTests", "CAllocations", "FoundationStandIn", "TriremeStateMachine", "TriremeWire"),
+    suite(
+        "TriremeWireTests", "CAllocations", "FoundationStandIn", "TriremeSchema", "TriremeStateMachine", "TriremeWire"),
     suite("TriremeShardsTests", "TriremeClientProtocol", "TriremeShards"),
     suite(
         "TriremeByzantineTests", "TestSupport", "TriremeByzantine", "TriremeByzantineCore", "TriremeByzantineSimulator",

@@ -141,7 +141,8 @@ void test_recover(void) {
 
 void test_resync(void) {
     cluster c;
-    found(&c, 3, whole_machine(), "");
+    // By default the replica would repair itself, perhaps before this test sees the difference.
+    found(&c, 3, whole_machine(), ", \"onDivergence\": \"alarm\"");
     trireme_client *right = attach(c.replicas[0]), *wrong = attach(c.replicas[2]);
     WRONG(trireme_resync(c.replicas[2], -1, -1, &error), "nothing was changed");
     c.observers[2].miscounts = true;
@@ -150,7 +151,7 @@ void test_resync(void) {
     EVENTUALLY(execute(right, ADD, 0, 0) == 5 && status_of(c.replicas[2]).has_diverged);
     trireme_backup_file file = {.size = sizeof file, .path = "outvoted"};
     EVENTUALLY(trireme_backup(c.replicas[2], &file, -1, NULL, &error) == TRIREME_UNAVAILABLE || (unlink(file.path), false));
-    CHECK(strstr(error.message, "differs from the majority"));
+    CHECK(strstr(error.message, "may be wrong"));
     WRONG(trireme_resync(c.replicas[2], 9, -1, &error), "not one of the other members");
     OK(trireme_resync(c.replicas[2], -1, -1, &error));
     EVENTUALLY(status_of(c.replicas[2]).is_ready);

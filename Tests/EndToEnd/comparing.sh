@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Wrong clocks and states that differ, with real processes: a member whose clock is years ahead, a join with such a clock, a backup from the
-# future, and a replica that is outvoted until its resync.
+# future, and a replica that is outvoted, and repairs itself.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 FAKETIME_LIBRARY=$(find /usr/lib -name libfaketimeMT.so.1 -print -quit)
@@ -85,11 +85,12 @@ rm -r "${DIR:?}/0"
 [[ $(restore 0 2>&1) == *'does not keep members from starting empty'* ]] || die "restore does not warn of such a clusterID"
 for _ in $(seq 100); do echo incr n; done | ask 1 >/dev/null
 start 0 right
-eventually 30 shows 0 "not ready: this replica's state differs" || die "a replica with another state is not refused"
-[[ $(ask 0 get kept) == TRYAGAIN*differs* ]] || die "an outvoted replica answers"
-eventually 10 logs 1 'states of replica 0 and this replica differ' || die "the others do not tell of the difference"
+eventually 30 logs 0 'serves again once its state has stayed equal' || die "an outvoted replica does not take the majority's state"
+logs 0 "state differs from the majority's" || die "the log does not tell of the difference"
 ! "$TRIREME" member resync --data "$DIR/1" 2>"$WORK/resync.log" || die "the majority's state was discarded"
-"$TRIREME" member resync --data "$DIR/0" >"$WORK/resync.log" || die "member resync fails"
+# The operator need not wait for the 10 s after which it would serve by itself.
+"$TRIREME" member resync --data "$DIR/0" >"$WORK/resync.log" || ready 0 || die "member resync fails"
 eventually 30 ready 0 || die "the replica does not serve after its resync"
 eventually 30 stay_equal || die "the states differ: $(status_row stateHash)"
+answers '' 0 get kept || die "the outvoted state is still served"
 say "comparing: one wrong clock moved nothing, spans ran out after a backup from the future, and an outvoted replica took the majority's state"

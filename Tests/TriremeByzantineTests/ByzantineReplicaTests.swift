@@ -228,6 +228,21 @@ import TriremeByzantineSimulator
         withExtendedLifetime(firms) { for member in members { member.stop() } }
     }
 
+    @Test func aProgramWithoutItsMigrationRefusesTheOlderBackup() async throws {
+        struct Forgetful: ReplicatedService {
+            var balances: [Int: Int] = [:]
+            static var newestVersion: Int { 2 }
+            static var oldestVersion: Int { 2 }
+            mutating func execute(_ command: Accounts.Command, in context: inout Context) -> Int { 0 }
+        }
+        let (firms, successors) = (try Firms(), try Firms())
+        let (members, path) = (try await firms.found(), firms.folder + "/backup")
+        try await members[0].backup(to: path)
+        let backup = try ByzantineBackup(path: path, of: firms.configuration)
+        let message = await refusal { try await successors.start(0, Forgetful(), format: true, backup: backup) }
+        #expect(message.contains("put the migration to version 2 back"))
+    }
+
     @Test func aBackupFoundsAClusterOfOtherMembers() async throws {
         let (firms, successors) = (try Firms(), try Firms())
         let (members, path) = (try await firms.found(), firms.folder + "/backup")

@@ -90,6 +90,46 @@ private final class Run {
         }
     }
 
+    @Test func anOutvotedReplicaRepairsItselfOnce() throws {
+        let run = try Run { $0.selfRepair = SelfRepair(probationNanoseconds: 2_000 * ms) }
+        run.diverge(2)
+        #expect(!run.world.hasChangedState(2) && run.report(2).readiness == .diverged)
+        run.pass(2_000)
+        #expect(run.report(2).readiness == .ready)
+        run.diverge(2)
+        run.pass(2_500)
+        #expect(run.world.hasChangedState(2) && run.report(2).readiness == .diverged)
+    }
+
+    @Test func withoutAMajorityBothSidesRefuseUntilTheThirdReturns() throws {
+        let run = try Run()
+        for member in [0, 2] { run.world.setLink(from: 1, to: member, open: false) }
+        run.diverge(2)
+        run.pass(500)
+        #expect([0, 2].map { run.report($0).readiness } == [.diverged, .diverged])
+        for member in [0, 2] { run.world.setLink(from: 1, to: member, open: true) }
+        run.pass(1_500)
+        #expect([0, 2].map { run.report($0).readiness } == [.ready, .diverged])
+    }
+
+    /// No orderly end writes a mark here.
+    @Test func aReplayAfterACrashIsHeldToTheLastMark() throws {
+        var scenario = Scenario(seed: 4, quorums: try .standard(members: 1))
+        (scenario.isUpgraded, scenario.workload.intervalNanoseconds, scenario.healAtNanoseconds) = (
+            true, 10 * ms, .max / 8
+        )
+        (scenario.segments, scenario.segmentBytes, scenario.entryHistorySlots) = (16, 4 << 20, 65_536)
+        scenario.batchIndexCapacity = 16_384
+        let world = World(scenario, factory: EngineParticipant.maker())
+        world.begin()
+        world.run(until: 200 * ms)
+        world.changeState(of: 0)
+        world.run(until: 450 * ms)
+        world.crashAndRestart(0)
+        world.run(until: 900 * ms)
+        #expect("\(world.result().violation as Any)".contains("gives another state"))
+    }
+
     @Test func anOutvotedReplicaGoesOnVoting() throws {
         let run = try Run()
         run.diverge(2)
@@ -115,7 +155,7 @@ private final class Run {
         for _ in 0..<6 {
             run.world.changeState(of: 3)
             run.diverge(4)
-            #expect(run.report(4).readiness == .ready && run.report(4).knowsMajority)
+            #expect(!run.report(4).isRefusing && run.report(4).knowsMajority)
             run.world.resync(4)
             run.pass(400)
             #expect(!run.world.hasChangedState(4) && run.world.hasChangedState(3))

@@ -185,6 +185,7 @@ final class Recovered {
             content.append(.damaged(batch.sequence))
             offsets.append(offset)
         case .item(let item): content.append(.item(item))
+        case .mark: break
         }
     }
 }

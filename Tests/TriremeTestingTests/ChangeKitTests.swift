@@ -24,7 +24,7 @@ struct NewTill: ReplicatedService, Evolving {
     struct Reply: Evolving {
         var total: Int
         var isLarge: Bool?
-        static var edits: [TypeEdit] { [.added("isLarge")] }
+        static var edits: [TypeEdit] { [.addedAsZero("isLarge")] }
     }
     struct Event { var cents: Int }
     var sum = 0

@@ -88,13 +88,20 @@ private struct Orders: StreamableService, TimedService {
         }
     }
 
-    @Test func aChangeWithoutANoteIsMissingAfterTheMove() throws {
+    /// The amount 0 removes the part. Order 900 is on a later page of the comparison than order 1.
+    @Test(arguments: [(1, 9), (900, 0), (2_000, 3)] as [(UInt64, Int)])
+    func aChangeWithoutANoteArrivesAndFailsTheTest(order: UInt64, amount: Int) throws {
         try simulate(Orders.init, shards: 2, seeds: 1...1, faults: []) { shards in
+            let source = shards.shard(of: Orders.book)
+            for order in 2..<1_000 as Range<UInt64> { try shards[source].send(.init(order: order, amount: 5)) }
             try shards.submit(.init(order: 1, amount: 5))
-            try shards.move(ranges: [range], to: 1 - shards.shard(of: Orders.book)) {
-                try shards.submit(.init(order: 1, amount: 9, isNoted: false))
+            let error = #expect(throws: TriremeError.self) {
+                try shards.move(ranges: [range], to: 1 - source) {
+                    try shards.submit(.init(order: order, amount: amount, isNoted: false))
+                }
             }
-            try #require(try shards.query(1) == 5)
+            try #require(error?.message.contains("noteChange") == true)
+            try #require(try shards.shard(of: Orders.book) != source && shards.query(order) == amount)
         }
     }
 }

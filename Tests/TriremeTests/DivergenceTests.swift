@@ -25,6 +25,9 @@ private struct Sum: StateMachine {
             replies.finish()
         }
     }
+    func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {
+        queries.forEach(replies: &replies) { _, reply in reply.append(digest) }
+    }
     func snapshot(to writer: inout SnapshotWriter) throws { try writer.write(digest) }
     mutating func restore(from reader: inout SnapshotReader) throws {
         let total = try reader.read(UInt64.self)
@@ -47,7 +50,9 @@ private struct Sum: StateMachine {
     /// Starts the members, and has the last one's state differ.
     private func diverge(_ cluster: TestCluster) async throws -> [Replica] {
         let count = cluster.configuration.members.count
-        for id in 0..<count { try await cluster.start(id, format: true, Sum(whim: id == count - 1 ? 100 : 0)) }
+        for id in 0..<count {
+            try await cluster.start(id, format: true, Sum(whim: id == count - 1 ? 100 : 0, events: [4]))
+        }
         let replicas = (0..<count).map { cluster.replicas[$0]! }
         _ = try await add(5, at: replicas[0])
         _ = try await add(0, at: replicas[0])
@@ -56,8 +61,9 @@ private struct Sum: StateMachine {
     }
 
     @Test(arguments: [Configuration.Durability.disk, .memory])
-    func byDefaultADifferenceIsOnlyAnAlarm(durability: Configuration.Durability) async throws {
+    func theSettingMakesADifferenceOnlyAnAlarm(durability: Configuration.Durability) async throws {
         let cluster = TestCluster(durability: durability)
+        cluster.configuration.onDivergence = .alarm
         let replicas = try await diverge(cluster)
         let found = try await status(of: replicas[2]) { $0.divergence != nil }
         #expect(found.divergence?.firstUnequalSlot == found.executedSlot && replicas[0].status.divergence == nil)
@@ -75,24 +81,32 @@ private struct Sum: StateMachine {
     }
 
     @Test(arguments: [Configuration.Execution.fused, .split])
-    func anOutvotedReplicaRefusesWhereTheSettingSaysSo(execution: Configuration.Execution) async throws {
+    func anOutvotedReplicaRefusesAndTakesTheMajoritysState(execution: Configuration.Execution) async throws {
         let cluster = TestCluster()
-        (cluster.configuration.onDivergence, cluster.configuration.execution) = (.refuse, execution)
-        let replicas = try await diverge(cluster)
-        let found = try await status(of: replicas[2]) { $0.divergence != nil }
-        #expect(found.reason?.contains("differs from the majority's") == true)
-        #expect(await refusal { _ = try await add(1, at: replicas[2]) }.contains("differs from the majority's"))
-        #expect(await refusal { try await replicas[2].backup(to: cluster.directory + "/b") }.contains("another member"))
-        #expect(await refusal { for try await _ in replicas[2].events(after: nil) {} }.contains("events may differ"))
+        cluster.configuration.execution = execution
+        for id in 0..<3 { try await cluster.start(id, format: true, Sum(whim: id == 2 ? 100 : 0)) }
+        let replicas = (0..<3).map { cluster.replicas[$0]! }
+        for amount in [5, 0] as [UInt8] { _ = try await add(amount, at: replicas[0]) }
+        try await eventually { replicas[2].host.board.report.resyncs.done == 1 }
+        try await expectRefusals(at: replicas[2], in: cluster)
         #expect(try await add(1, at: replicas[1]) == 6)
+        // The operator's word ends the probation.
         try await replicas[2].resync()
         _ = try await status(of: replicas[2]) { $0.isReady }
         #expect(try await add(1, at: replicas[2]) == 7)
     }
 
+    private func expectRefusals(at replica: Replica, in cluster: TestCluster) async throws {
+        _ = try await status(of: replica) { $0.reason?.contains("may be wrong") == true }
+        #expect(await refusal { _ = try await add(1, at: replica) }.contains("may be wrong"))
+        #expect(await refusal { _ = try await replica.read([1], .local) }.contains("may be wrong"))
+        #expect(await refusal { try await replica.backup(to: cluster.directory + "/b") }.contains("another member"))
+        #expect(await refusal { for try await _ in replica.events(after: nil) {} }.contains("events may differ"))
+    }
+
     @Test func anOutvotedStateFoundsNoClusterUnnoticed() async throws {
         let cluster = TestCluster()
-        cluster.configuration.onDivergence = .refuse
+        cluster.configuration.onDivergence = .alarm
         let odd = try await diverge(cluster)[2]
         _ = try await status(of: odd) { $0.divergence != nil }
         // A replica may execute a slot before its own disk has it. The superblock that names this snapshot also has the verdict.
@@ -103,19 +117,81 @@ private struct Sum: StateMachine {
             cluster.configuration, dataDirectory: cluster.directory + "/2", stateMachine: Sum(), to: file
         ) { !$0.hasDiverged }
         #expect(written == nil)
+        cluster.configuration.onDivergence = .refuse
         try await cluster.start(2, Sum())
         #expect(await refusal { try await cluster.replicas[2]!.backup(to: file) }.contains("another member"))
     }
 
     @Test func ofTwoMembersTheOperatorNamesTheRightOne() async throws {
         let cluster = TestCluster(members: 2)
-        (cluster.configuration.onDivergence, cluster.configuration.allowSingleCopy) = (.refuse, true)
+        cluster.configuration.allowSingleCopy = true
         let replicas = try await diverge(cluster)
         #expect(try await status(of: replicas[1]) { $0.members[0].divergence != nil }.divergence == nil)
+        for replica in replicas { try await expectRefusals(at: replica, in: cluster) }
         #expect(await refusal { try await replicas[1].resync() }.contains("no majority"))
         #expect(await refusal { try await replicas[1].resync(from: 7) }.contains("7 is not one of the other members"))
         try await replicas[1].resync(from: 0)
+        for replica in replicas { _ = try await status(of: replica) { $0.isReady } }
         #expect(try await add(1, at: replicas[1]) == 6)
+        #expect(try await add(1, at: replicas[0]) == 7)
+    }
+
+    @Test func aDoubtOutlastsARestart() async throws {
+        let cluster = TestCluster(members: 2)
+        cluster.configuration.allowSingleCopy = true
+        _ = try await status(of: diverge(cluster)[1]) { $0.reason?.contains("may be wrong") == true }
+        // Its superblock follows the doubt.
+        try await cluster.replicas[1]!.snapshot()
+        for id in 0..<2 { cluster.stop(id) }
+        try await cluster.start(1, Sum(whim: 100))
+        #expect(await refusal { _ = try await cluster.replicas[1]!.read([0], .local) }.contains("may be wrong"))
+        try await cluster.start(0, Sum())
+        try await eventually { (try? await cluster.replicas[1]!.resync(from: 0)) != nil }
+        for id in 0..<2 { _ = try await status(of: cluster.replicas[id]!) { $0.isReady } }
+        #expect(try await add(1, at: cluster.replicas[1]!) == 6)
+    }
+
+    @Test func anAcceptedReplayServesOnlyOnceAMajorityAgrees() async throws {
+        let cluster = TestCluster()
+        for id in 0..<3 { try await cluster.start(id, format: true, Sum(whim: 1)) }
+        for id in 0..<3 { _ = try await add(0, at: cluster.replicas[id]!) }
+        for id in 0..<3 { cluster.stop(id) }
+        cluster.configuration.acceptsReplayThroughSlot = 1_000
+        try await cluster.start(2, Sum(whim: 2))
+        #expect(await refusal { _ = try await cluster.replicas[2]!.read([0], .local) }.contains("may be wrong"))
+        try await cluster.start(1, Sum(whim: 2))
+        _ = try await status(of: cluster.replicas[2]!) { $0.isReady }
+        #expect(try await add(0, at: cluster.replicas[2]!) == 8)
+    }
+
+    @Test func aBackupWaitsForTheNextComparison() async throws {
+        let cluster = TestCluster()
+        for id in 0..<3 { try await cluster.start(id, format: true, Sum(whim: UInt64(id))) }
+        _ = try await add(0, at: cluster.replicas[2]!)
+        let reason = await refusal { try await cluster.replicas[2]!.backup(to: cluster.directory + "/b") }
+        #expect(reason.contains("may be wrong"))
+    }
+
+    @Test func aRestartThatCorrectsADoubtedStateIsNotRefused() async throws {
+        let cluster = TestCluster(members: 2)
+        cluster.configuration.allowSingleCopy = true
+        _ = try await status(of: diverge(cluster)[1]) { $0.reason?.contains("may be wrong") == true }
+        cluster.stop(1)
+        try await cluster.start(1, Sum())
+        for id in 0..<2 { _ = try await status(of: cluster.replicas[id]!) { $0.isReady } }
+        #expect(try await add(1, at: cluster.replicas[1]!) == 6)
+    }
+
+    @Test func aRestartThatCorrectsAnOutvotedStateServesItsFeedAgain() async throws {
+        let cluster = TestCluster()
+        cluster.configuration.onDivergence = .alarm
+        _ = try await status(of: diverge(cluster)[2]) { $0.divergence != nil }
+        cluster.stop(2)
+        cluster.configuration.onDivergence = .refuse
+        try await cluster.start(2, Sum(events: [4]))
+        _ = try await status(of: cluster.replicas[2]!) { $0.isReady }
+        _ = try await add(9, at: cluster.replicas[2]!)
+        #expect(try await cluster.replicas[2]!.events(after: nil).take(1).map(\.value) == [[4]])
     }
 
     @Test func aLossyRestoreIsRefusedUnlessTheSettingAcceptsIt() async throws {
@@ -139,8 +215,7 @@ private struct Sum: StateMachine {
         let cluster = TestCluster()
         for id in 0..<3 { try await cluster.start(id, format: true, Sum(whim: id == 2 ? 100 : 0, forgets: id == 2)) }
         for amount in [5, 0] as [UInt8] { _ = try await add(amount, at: cluster.replicas[0]!) }
-        _ = try await status(of: cluster.replicas[2]!) { $0.divergence != nil }
-        #expect(await refusal { try await cluster.replicas[2]!.resync() }.contains("digest is 0 after"))
+        try await eventually { cluster.replicas[2]!.failure?.contains("digest is 0 after") == true }
     }
 
     /// An earlier program must be able to read the snapshot.
@@ -168,6 +243,10 @@ private struct Sum: StateMachine {
             try await first.backup(to: cluster.directory + "/backup").dispute?.contains(
                 "events of this replica and member 2") == true)
         _ = try await status(of: cluster.replicas[2]!) { $0.members[0].divergence != nil }
+        #expect(
+            await refusal { for try await _ in cluster.replicas[2]!.events(after: nil) {} }.contains(
+                "events may differ"))
+        #expect(try await first.events(after: nil).take(2).map(\.value) == [[1], [2]])
         #expect(await refusal { try await cluster.replicas[2]!.resync() }.contains("only the events differ"))
         try await cluster.replicas[2]!.resync(from: 0)
         _ = try await status(of: first) { $0.members[2].divergence == nil }

@@ -40,11 +40,11 @@ import TriremeMetrics
         var holders: [UInt64: UInt64] = [:]
 
         /// Takes a lock for ten seconds, and replies with a fencing token.
-        mutating func execute(_ lock: UInt64, in context: inout Context) -> OrderPosition? {
+        mutating func execute(_ lock: UInt64, in context: inout Context) -> FencingToken? {
             guard let session = context.session, holders[lock, default: session] == session else { return nil }
             holders[lock] = session
             context.schedule(lock, after: .seconds(10))
-            return context.position
+            return context.token
         }
         mutating func fire(_ lock: UInt64, in context: inout Context) {
             holders[lock] = nil
@@ -69,12 +69,16 @@ import TriremeMetrics
             if case .deposit(let account, _) = command { account } else { nil }
         }
         mutating func execute(_ command: Command, in context: inout Context) {
-            if case .deposit(let account, let amount) = command { balances[account, default: 0] &+= amount }
+            guard case .deposit(let account, let amount) = command else { return }
+            if case (let sum, false) = answer(account).addingReportingOverflow(amount) { balances[account] = sum }
         }
         static func execute(_ command: Command, across partitions: inout ServicePartitions<Bank>) -> Void? {
-            guard case .transfer(let from, let to, let amount) = command else { return nil }
-            partitions.update(from) { bank, _ in bank.balances[from, default: 0] &-= amount }
-            partitions.update(to) { bank, _ in bank.balances[to, default: 0] &+= amount }
+            guard case .transfer(let from, let to, let amount) = command, from != to,
+                case (let rest, false) = partitions[from].answer(from).subtractingReportingOverflow(amount),
+                case (let sum, false) = partitions[to].answer(to).addingReportingOverflow(amount)
+            else { return nil }
+            partitions.update(from) { bank, _ in bank.balances[from] = rest }
+            partitions.update(to) { bank, _ in bank.balances[to] = sum }
             return ()
         }
         static func partition(ofQuery account: Int) -> Int? { account }
@@ -86,15 +90,16 @@ import TriremeMetrics
             case sell(price: Int)
             case reset
         }
-        var total = 0
+        /// No number of sales overflows 128 bits.
+        var total: Int128 = 0
 
         static var newestVersion: Int { 2 }
         static func version(of command: Command) -> Int { if case .reset = command { 2 } else { 1 } }
 
-        mutating func execute(_ command: Command, in context: inout Context) -> Int {
+        mutating func execute(_ command: Command, in context: inout Context) -> Int128 {
             switch command {
             // From version 2 on each sale costs a fee.
-            case .sell(let price): total &+= price &- (context.version >= 2 ? 1 : 0)
+            case .sell(let price): total += Int128(price) - (context.version >= 2 ? 1 : 0)
             case .reset: total = 0
             }
             return total

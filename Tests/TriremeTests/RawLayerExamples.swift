@@ -13,7 +13,8 @@ import Trireme
 
         mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
             batch.forEach(replies: &replies) { command, reply in
-                if command.byteCount == 8 { total &+= command.load(UInt64.self, at: 0) }
+                let amount = command.byteCount == 8 ? command.load(UInt64.self, at: 0) : 0
+                if amount <= .max - total { total += amount }
                 reply.append(total)
             }
         }

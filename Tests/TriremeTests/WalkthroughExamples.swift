@@ -55,11 +55,11 @@ enum PaymentExample {
 enum LedgerRelease1 {
     struct Ledger: ReplicatedService {
         enum Command { case deposit(account: Int, cents: Int) }
-        var balances: [Int: Int] = [:]
+        var balances: [Int: Int128] = [:]
 
         mutating func execute(_ command: Command, in context: inout Context) {
             switch command {
-            case .deposit(let account, let cents): balances[account, default: 0] &+= cents
+            case .deposit(let account, let cents): balances[account, default: 0] += Int128(cents)
             }
         }
     }
@@ -73,14 +73,14 @@ enum LedgerRelease2 {
 
             static var edits: [TypeEdit] { [.added("deposit.note")] }
         }
-        var accounts: [Int: Int] = [:]
+        var accounts: [Int: Int128] = [:]
         var lastNotes: [Int: String] = [:]
         static var edits: [TypeEdit] { [.renamed("accounts", from: "balances")] }
 
         mutating func execute(_ command: Command, in context: inout Context) {
             switch command {
             case .deposit(let account, let cents, let note):
-                accounts[account, default: 0] &+= cents
+                accounts[account, default: 0] += Int128(cents)
                 if let note { lastNotes[account] = note }
             case .close(let account): (accounts[account], lastNotes[account]) = (nil, nil)
             }
@@ -91,7 +91,7 @@ enum LedgerRelease2 {
 enum LedgerRelease3 {
     struct Ledger: ReplicatedService, Evolving {
         typealias Command = LedgerRelease2.Ledger.Command
-        var accounts: [Int: Int] = [:]
+        var accounts: [Int: Int128] = [:]
         var lastNotes: [Int: String] = [:]
         static var edits: [TypeEdit] { LedgerRelease2.Ledger.edits }
         static var newestVersion: Int { 2 }
@@ -99,8 +99,8 @@ enum LedgerRelease3 {
         mutating func execute(_ command: Command, in context: inout Context) {
             switch command {
             case .deposit(let account, let cents, let note):
-                let fee = context.version >= 2 ? 1 : 0
-                accounts[account, default: 0] &+= cents &- fee
+                let fee: Int128 = context.version >= 2 ? 1 : 0
+                accounts[account, default: 0] += Int128(cents) - fee
                 if let note { lastNotes[account] = note }
             case .close(let account): (accounts[account], lastNotes[account]) = (nil, nil)
             }

@@ -146,7 +146,7 @@ struct EvolutionTests {
             try difference(Retyped.self, from: Base.self).conflict?.hasPrefix(
                 "Command.buy.2[].value was a String, and is an Int32") == true)
         #expect(
-            try difference(Longer.self, from: Base.self).conflict?.contains("buy.memo is new: declare it as .added")
+            try difference(Longer.self, from: Base.self).conflict?.contains("buy.memo is new: declare it in the edits")
                 == true)
         #expect(try difference(Shorter.self, from: Base.self).conflict?.contains("Command.buy.seat is gone") == true)
         let renamed = try difference(Renamed.self, from: Base.self)

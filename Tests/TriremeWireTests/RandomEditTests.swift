@@ -2,7 +2,7 @@
 import Testing
 import TriremeWire
 
-private struct Editor {
+struct Editor {
     enum Edit: CaseIterable {
         case addCase, shuffleCases, addDeclaredField
         case removeCase, renameCase, addField, removeField, swapFields, swapNames, retype, relabel, wrap,

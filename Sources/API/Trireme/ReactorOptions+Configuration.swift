@@ -94,6 +94,8 @@ extension ReactorOptions {
         engine.catchUpPercent = configuration.catchUpPercent
         engine.waitsForSlowMembers = configuration.waitsForSlowMembers
         engine.refusesWhenDiverged = configuration.onDivergence == .refuse || configuration.alwaysRefusesOnDivergence
+        engine.selfRepair = SelfRepair()
+        engine.acceptsReplayThroughSlot = UInt64(clamping: configuration.acceptsReplayThroughSlot ?? 0)
         engine.acceptsLossyRestore = configuration.acceptsLossyRestore
         engine.readmits = configuration.readmission == .automatic
         engine.refuseAfterNanoseconds = UInt64(configuration.refuseAfterMilliseconds) * 1_000_000

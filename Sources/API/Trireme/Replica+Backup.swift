@@ -145,6 +145,8 @@ extension Replica {
             while try !host.hasImage(errand), goesOn() { try await pause() }
             image = errand.image
         }
+        if !allowStale { try await awaitComparison() }
+        try host.checkBackupSource(allowsOutvoted: allowStale)
         guard goesOn() else { throw TriremeError(.stopped, "\(.cancelled) before the replica had written its state") }
         let result = await awayFromTasks { [image, dataDirectory] in
             Result { () throws(StorageError) in
@@ -158,6 +160,14 @@ extension Replica {
             host.warn("backup: \(dispute), so this backup may have the wrong side: back up the other members too")
         }
         do { return try result.get() } catch { throw TriremeError(RuntimeError(error)) }
+    }
+
+    /// A difference shows only at the next comparison. That may never come, as with a witness and one voter, so the wait has an end.
+    private func awaitComparison() async throws(TriremeError) {
+        let (slot, end): (UInt64, ContinuousClock.Instant) = (board.report.executedSlot, .now + .seconds(2))
+        while case let report = board.report, report.ids.count > 1, !report.members[report.me].isOutvoted,
+            report.members[report.me].stateWithoutEvents.lastEqualSlot < slot, .now < end
+        { try await pause() }
     }
 
     private func pause() async throws(TriremeError) {
@@ -314,10 +324,10 @@ extension ReplicaHost {
         return errand
     }
 
-    /// - Parameter checksum: that the backup must have, where the clusterID does not end with it: a shard's does not.
+    /// - Parameter set: for a shard, whose clusterID tells neither: the checksum that the backup must have, and the whole cluster's ID.
     package static func restore(
         _ configuration: Configuration, replica: Int, dataDirectory: String, from place: BackupPlace,
-        checksum: UInt32? = nil, progress: Backup.Progress = { _, _ in true }
+        set: (checksum: UInt32?, cluster: ClusterID)? = nil, progress: Backup.Progress = { _, _ in true }
     ) throws(TriremeError) -> BackupDescription {
         guard configuration.durability == .disk else {
             throw TriremeError(
@@ -333,7 +343,10 @@ extension ReplicaHost {
             return try Backup.restore(
                 place, to: dataDirectory, identity: options.identity, geometry: options.geometry,
                 epoch: options.engine.core.epoch, partitions: configuration.partitions, logDevice: options.logDevice,
-                checksum: checksum, progress: progress)
+                checksum: set?.checksum,
+                whole: set.map {
+                    LogIdentity(clusterLow: $0.cluster.low, clusterHigh: $0.cluster.high, replica: ReplicaID(0))
+                }, progress: progress)
         } catch {
             throw TriremeError(RuntimeError(error))
         }

@@ -125,6 +125,7 @@ extension ReplicaHost {
             core.knows.compresses = CompressedPayload.isAvailable
             var settings = EngineSettings(core: core)
             settings.acceptsLossyRestore = configuration.acceptsLossyRestore
+            settings.acceptsReplayThroughSlot = UInt64(clamping: configuration.acceptsReplayThroughSlot ?? 0)
             var last = try LastState(directory, settings, before: beforeSlot ?? .max, progress: progress)
             guard last.shape?.stateless.contains(member) != true else { throw witness }
             guard configuration.member(member.index) != nil || last.shape != nil else {

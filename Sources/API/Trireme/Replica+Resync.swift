@@ -4,7 +4,7 @@ import TriremeRuntime
 
 extension Replica {
     /// Replaces this replica's state by another member's, when ``ReplicaStatus/divergence`` says that it differs. Returns when that is done.
-    /// The replica executes nothing meanwhile.
+    /// The replica executes nothing meanwhile. By default a replica that a majority has outvoted does this once by itself.
     ///
     /// - Parameter donor: the member whose state is right, where no majority agrees; `nil`: one of the majority.
     /// - Throws: `invalidArgument` where no state is known to be better, `unavailable` where no donor is heard, `stopped` where the replica
@@ -57,7 +57,7 @@ extension ReplicaHost {
                 ? nil
                 : "the state of replica \(donor) is not known to differ from this replica's, so nothing was changed"
         }
-        guard !report.knowsMajority else { return nil }
+        guard !report.knowsMajority, !report.isRepairing else { return nil }
         guard report.members.contains(where: \.state.differs) else {
             return "no member's state is known to differ from this replica's, so nothing was changed"
         }
@@ -86,6 +86,8 @@ extension ReplicaHost {
         try checkHasState()
         let report = board.report
         guard report.isRefusing || !allowsOutvoted && report.members[report.me].isOutvoted else { return }
-        throw TriremeError(.unavailable, "this replica's state differs from the majority's: back up another member")
+        throw TriremeError(
+            .unavailable,
+            "this replica's state has differed from other members', so it may be wrong: back up another member")
     }
 }

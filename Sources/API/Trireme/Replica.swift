@@ -339,7 +339,7 @@ public final class Replica: Sendable {
     public func stop() { host.stop() }
 
     /// Ends the replica without cutting anything off: another member takes over the order, and the commands in flight are answered, those of
-    /// a ``Client`` too. New commands are refused as `stopped`.
+    /// a ``Client`` too. New commands are refused as `stopped`. It also takes a snapshot if that is quick, so that the next program replays nothing.
     ///
     /// - Parameter patience: how long that may take; then it ends as with ``stop()``. A state machine that is stuck then is left behind: it
     ///   keeps the ports and the data directory until it returns.
@@ -352,6 +352,7 @@ public final class Replica: Sendable {
             try? await Task.sleep(for: .milliseconds(1))
         }
         await host.drainClients(by: deadline)
+        await host.takeLastSnapshot(by: deadline)
         await awayFromTasks { [host] in host.stop(by: deadline) }
     }
 }

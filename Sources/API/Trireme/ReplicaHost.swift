@@ -437,6 +437,21 @@ package final class ReplicaHost: Sendable {
             try? await Task.sleep(for: .milliseconds(1))
         }
     }
+    /// Spares the next start its replay, so that a program with a bug fix needs no new version. It waits for 5 s at most.
+    func takeLastSnapshot(by deadline: UInt64) async {
+        let report: ReplicaReport = board.report
+        // A replica that may be wrong keeps its log, with which a corrected program can reach the right state.
+        let isSound: Bool = !report.isProving && !report.isRefusing && !report.members.contains(where: \.state.differs)
+        guard reactor.options.isDurable, !isWitness, isSound, report.executedSlot > report.snapshotSlot,
+            report.snapshotBytes <= 64 << 20, trm_monotonic_nanoseconds() < deadline
+        else { return }
+        let (request, end): (UInt64, UInt64) = (
+            askForSnapshot(), min(deadline, trm_monotonic_nanoseconds() + 5_000_000_000)
+        )
+        while (try? hasSnapshot(request)) == false, !hasEnded, !Task.isCancelled, trm_monotonic_nanoseconds() < end {
+            try? await Task.sleep(for: .milliseconds(1))
+        }
+    }
     /// As ``stop()``, but a reactor that is stuck after the deadline (on the monotonic clock) is left behind.
     func stop(by deadline: UInt64) {
         for chore in chores { chore.cancel() }

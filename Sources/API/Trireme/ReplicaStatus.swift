@@ -98,7 +98,7 @@ public struct ReplicaStatus: Sendable, Equatable {
     public let clientsWithoutSchema: Int
     /// How long the sequencer may leave a question unanswered at present before this replica suspects it.
     public let suspicionTimeout: Duration
-    /// Set once this replica's state has differed from that of a majority which agrees, until ``Replica/resync(from:)``.
+    /// Set once this replica's state has differed from that of a majority which agrees, until it has taken another member's state.
     public let divergence: Divergence?
     /// How far ``CommandBatch/timestamp`` is ahead of the members' clocks, after most of them were ahead; otherwise zero.
     public let timeLead: Duration

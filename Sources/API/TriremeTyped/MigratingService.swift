@@ -22,7 +22,7 @@ public protocol MigratingService: ReplicatedService {
     /// By version: the properties that it no longer reads, and that its migration has to leave empty, zero or `nil`. No case of an enum counts as zero.
     ///
     /// Trireme refuses a state that still has data in one of them afterwards. So a program that has lost the migration's code cannot restore
-    /// an older backup without that data.
+    /// an older backup without that data. A version up to ``ReplicatedService/oldestVersion`` needs an entry if no migration changes a backup's state.
     static var formerProperties: [Int: [PartialKeyPath<Self>]] { get }
 }
 
@@ -31,6 +31,7 @@ extension MigratingService {
     public static var formerProperties: [Int: [PartialKeyPath<Self>]] { [:] }
 
     static var migratedVersions: [Int] { migrations.keys.sorted() }
+    static func listsFormerProperties(of version: Int) -> Bool { formerProperties[version] != nil }
 
     /// - Parameter service: a value of this type, which the caller knows only as a `ReplicatedService`.
     /// - Returns: what is wrong with the state afterwards.

@@ -9,7 +9,8 @@ import TriremeWire
 ///     var total = 0
 ///
 ///     mutating func execute(_ amount: Int, in context: inout Context) -> Int {
-///         total &+= amount
+///         let (sum, overflows) = total.addingReportingOverflow(amount)
+///         if !overflows { total = sum }
 ///         return total
 ///     }
 /// }
@@ -73,6 +74,10 @@ public protocol ReplicatedService: SendableMetatype {
     /// needs no version, since the cluster's schema refuses it until every member has it.
     static func version(of command: Command) -> Int
 
+    /// Changes of the types that you have examined and found harmless, by the paths that their refusals name, such as `State.balances`.
+    /// The default is none. Remove a path once the cluster has adopted the new types, since it would excuse the next change too.
+    static var acceptedChanges: Set<String> { get }
+
     /// A number that replicas compare to see that their states agree.
     ///
     /// The default goes through the whole state. If that takes long, another thread calls it on a copy.
@@ -81,6 +86,31 @@ public protocol ReplicatedService: SendableMetatype {
     /// A raw state machine spells its version so. In a service that would be part of the state, so a replica refuses it.
     @_documentation(visibility: internal)
     var newestVersion: Int { get }
+
+    // Swift takes a method with another signature for an unrelated one. These catch the likely slips, so that the start can refuse them.
+    /// A mistyped ``sessionEnded(_:reason:in:)``.
+    @_documentation(visibility: internal) mutating func sessionEnded(_ session: UInt64, in context: inout Context)
+    /// A mistyped ``sessionEnded(_:reason:in:)``.
+    @_documentation(visibility: internal) mutating func sessionEnded(_ session: UInt64, reason: SessionEnd)
+    /// A mistyped ``sessionEnded(_:reason:in:)``.
+    @_documentation(visibility: internal) mutating func sessionEnded(_ session: UInt64)
+    /// A mistyped ``sessionEnded(_:reason:in:)``.
+    @_documentation(visibility: internal) mutating func sessionEnded(
+        session: UInt64, reason: SessionEnd, in context: inout Context)
+    /// A mistyped ``sessionEnded(_:reason:in:)``.
+    @_documentation(visibility: internal) mutating func sessionEnded(session: UInt64, in context: inout Context)
+    /// A mistyped ``sessionEnded(_:reason:in:)``.
+    @_documentation(visibility: internal) mutating func sessionEnded(
+        _ session: UInt64, reason: SessionEnd, context: inout Context)
+    /// A mistyped ``sessionEnded(_:reason:in:)``.
+    @_documentation(visibility: internal) mutating func sessionEnded(
+        _ session: UInt64, _ reason: SessionEnd, in context: inout Context)
+    /// A mistyped ``sessionEnded(_:reason:in:)``.
+    @_documentation(visibility: internal) mutating func sessionEnded(
+        _ session: UInt64, reason: SessionEnd, at moment: Moment)
+    /// A mistyped ``sessionEnded(_:reason:in:)``.
+    @_documentation(visibility: internal) mutating func sessionEnded(
+        _ session: UInt64, reason: SessionEnd, in context: borrowing Context)
 
     /// Passes a timer on to a ``TimedService``. Leave it to the default.
     @_documentation(visibility: internal)
@@ -103,12 +133,13 @@ extension ReplicatedService {
     @inlinable public func prefetch(_ command: Command, with prefetcher: Prefetcher) { prefetcher.decline() }
     /// Ignores the end of the session.
     public mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, in context: inout Context) {
-        DefaultedHooks.note(
-            "mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, in context: inout Context)")
+        DefaultedHooks.note(MistypedHooks.signature)
     }
     /// The first version.
     public static var newestVersion: Int { 1 }
 
+    /// Every doubtful change of the types is refused.
+    public static var acceptedChanges: Set<String> { [] }
     /// The service still has all its versions.
     public static var oldestVersion: Int { 1 }
     /// Says that the service has no such property.

@@ -5,6 +5,8 @@ import TriremeWire
 
 @usableFromInline package struct ServiceCoder<Service: ReplicatedService>: Sendable {
     @usableFromInline package let wires: ServiceWires<Service>
+    /// Set in the handles of one shard's replica.
+    @usableFromInline package var owner: KeyOwner?
 
     package init() throws(TriremeError) {
         do {

@@ -6,9 +6,9 @@ import TriremeWire
 ///
 /// A service names this type `Context`. It is valid only during the call that gets it.
 public struct ServiceContext<Service: ReplicatedService>: ~Copyable {
-    /// The command's place in the order. No two commands share one, so it can serve as an ID or a fencing token.
+    /// The command's place in the order. No two commands share one, so it can serve as an ID. For a lock, give out a ``token``.
     ///
-    /// A timer and the end of a session have no place of their own. They get that of a command nearby, which is no token.
+    /// A timer and the end of a session have no place of their own. They get that of a command nearby.
     public let position: OrderPosition
     /// The agreed time in microseconds since 1970. It never decreases.
     public let now: UInt64

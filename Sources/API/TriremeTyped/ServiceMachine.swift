@@ -28,6 +28,7 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
     package init(_ service: Service, wires: ServiceWires<Service>, signal: ShardSignal? = nil) {
         runtime = ServiceRuntime(wires, initialDigest: wires.state.digest(of: service), signal: signal)
         (isPureValue, hasDefaultDigest) = (wires.state.isPureValue, service.digest == runtime.initialDigest)
+        runtime.examine(initial: service)
         self.service = service
     }
 

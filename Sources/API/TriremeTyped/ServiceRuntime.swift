@@ -27,6 +27,9 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     package var oldestVersion: Int { Service.oldestVersion }
     package var oldestOpenVote: Int? { participant.core.openVotes.map(\.version).min() }
     package var awaitsMigration: Bool = false
+    package private(set) var hookFault: String?
+    /// A snapshot that lacks one of these fields is refused.
+    private var neededFields: [String] = []
     /// See ``ServiceContext/member``.
     var member: Int?
     private(set) var refusedCommands: UInt64 = 0
@@ -36,6 +39,13 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     init(_ wires: ServiceWires<Service>, initialDigest: UInt64, signal: ShardSignal?) {
         (self.wires, participant) = (wires, TypedParticipant(Service.self, signal: signal))
         (self.initialDigest, lookahead) = (initialDigest, Lookahead(wires))
+    }
+
+    /// Learns what only a value of the service can tell.
+    func examine(initial service: Service) {
+        (neededFields, hookFault) = (
+            wires.state.fieldsThatNeedValues(in: service), MistypedHooks.fault(of: service, wires)
+        )
     }
 
     package func obey(_ rules: SchemaRules?) {
@@ -48,13 +58,26 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     }
 
     func migrate(_ service: inout Service, to version: Int) {
-        migrationFault = withUnsafeMutablePointer(to: &service) {
-            (Service.self as? any MigratingService.Type)?.migrate($0, to: version)
-        }
+        let migrating: (any MigratingService.Type)? = Service.self as? any MigratingService.Type
+        // Whoever removes the code of a version may remove its successor's migration too, and nothing else would show that ◆.
+        let needsProof: Bool =
+            terms.isBackup && !terms.acceptsLossyRestore && version <= oldestVersion
+            && migrating?.listsFormerProperties(of: version) != true
+        let before: UInt64? = needsProof ? wires.state.digest(of: service) : nil
+        migrationFault = withUnsafeMutablePointer(to: &service) { migrating?.migrate($0, to: version) }
         lastMigration = version
+        guard let before, before != initialDigest, before == wires.state.digest(of: service) else { return }
+        migrationFault =
+            "the backup is older than version \(version), and no migration of this program has changed its state: put the migration to version \(version) "
+            + "back, or give a MigratingService the entry formerProperties[\(version)], which may be empty; then restore the backup again"
     }
 
-    func makeLoader() -> StateLoader<Service> { StateLoader(wires.state) { self.terms.dropsRetired } }
+    func makeLoader() -> StateLoader<Service> {
+        StateLoader(wires.state, needed: neededFields) { [self] in
+            !terms.isBackup
+                ? .own : terms.acceptsLossyRestore ? .lossyBackup : .backup(accepting: Service.acceptedChanges)
+        }
+    }
 
     /// Reads what follows the service in a snapshot.
     func restore(from reader: inout SnapshotReader) throws {

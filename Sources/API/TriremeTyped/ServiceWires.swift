@@ -31,7 +31,8 @@ import TriremeWire
             preconditionFailure("a service's types have lost their encoding")
         }
         return ServiceSchema(Service.self, types: types).with(
-            migratedVersions: (Service.self as? any MigratingService.Type)?.migratedVersions ?? [])
+            migratedVersions: (Service.self as? any MigratingService.Type)?.migratedVersions ?? []
+        ).with(acceptedPaths: Service.acceptedChanges)
     }
 
     package var types: ServiceTypes {

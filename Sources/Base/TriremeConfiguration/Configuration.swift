@@ -172,11 +172,12 @@ public struct Configuration: Sendable, Equatable {
         case manual
     }
 
-    /// What a replica does when its state differs from the majority's.
+    /// What a replica does when its state differs from another member's.
     public enum OnDivergence: String, Sendable, CaseIterable {
         /// The log, ``ReplicaStatus/divergence`` and the metrics tell of it. The replica goes on, but gives no other member its snapshot.
         case alarm
-        /// The replica also refuses its clients, and gives no backup, until ``Replica/resync(from:)``. It goes on voting.
+        /// A replica that may be wrong also gives no reply, read, event or backup, but goes on voting. If a majority has outvoted it, it takes
+        /// that majority's state by itself.
         case refuse
     }
 
@@ -343,13 +344,16 @@ public struct Configuration: Sendable, Equatable {
     /// others' throughput must not suffer. The disks of both give it the same share of their time.
     /// Batches that others lost are sent again within a share as large.
     public var catchUpPercent: Int = 10
-    /// What a replica does when its ``StateMachine/digest`` differs from that of a majority which agrees.
-    public var onDivergence: OnDivergence = .alarm
+    /// What a replica does when its ``StateMachine/digest`` differs from another member's.
+    public var onDivergence: OnDivergence = .refuse
     /// Set by `trireme serve`, which refuses whatever its cluster file says.
     package var alwaysRefusesOnDivergence: Bool = false
     /// Whether a replica goes on when a restored state has another ``StateMachine/digest`` than it had in its snapshot. Otherwise it does not
     /// start, or ends. A typed service that begins with a backup then also drops the values of its retired fields.
     public var acceptsLossyRestore: Bool = false
+    /// Accepts a replay of the log that gives another state or other events than before, if it ends at this slot or an earlier one. The refusal
+    /// names the number. Remove it afterwards: a replica whose replay it excuses serves only once a majority has the same state.
+    public var acceptsReplayThroughSlot: Int?
     /// The highest level of messages and stored data that this replica offers to the others; `nil`: the newest that it knows. The cluster goes to a
     /// level when all members offer it, and never back: until then each of them can be replaced by the program before.
     public var level: Int?

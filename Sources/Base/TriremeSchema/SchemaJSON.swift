@@ -15,9 +15,11 @@ extension ServiceSchema {
         let migrations =
             migratedVersions.isEmpty
             ? [] : [JSON.Member(name: "migrations", value: .array(migratedVersions.map(JSON.integer)))]
+        let accepted: [JSON.Member] =
+            acceptedPaths.isEmpty ? [] : [.init(name: "acceptedChanges", value: .array(acceptedPaths.map(JSON.string)))]
         let roles = Role.allCases.map { JSON.Member(name: "\($0)", value: writer.reference(to: self[$0].root)) }
         return JSON.object(
-            [.init(name: "format", value: .string(Self.format))] + [versions, migrations, roles].joined() + [
+            [.init(name: "format", value: .string(Self.format))] + [versions, migrations, accepted, roles].joined() + [
                 .init(name: "types", value: writer.table)
             ]
         ).text + "\n"
@@ -40,6 +42,8 @@ extension ServiceSchema {
                         movesVersion: top["movesVersion"]?.number, streamsVersion: top["streamsVersion"]?.number))
             else { throw SchemaReader.refusal("no Swift type has this form") }
             self = schema.with(migratedVersions: top["migrations"]?.items.compactMap(\.number) ?? [])
+                .with(zeroFields: reader.zeroFields).with(
+                    acceptedPaths: top["acceptedChanges"]?.items.compactMap(\.text) ?? [])
         } catch {
             throw TriremeError(
                 .invalidArgument,
@@ -123,6 +127,9 @@ private struct SchemaWriter {
         var form = [JSON.Member(name: keys[kind] ?? "", value: content)]
         if kind == .inlineArray { form.append(.init(name: "count", value: .integer(Int(node.size)))) }
         if !node.retired.isEmpty { form.append(.init(name: "retired", value: .array(node.retired.map(JSON.string)))) }
+        if let fields = layout.zeroFields[type] {
+            form.append(.init(name: "addedAsZero", value: .array(fields.map(JSON.string))))
+        }
         return .object(form)
     }
     private func member(_ member: TypeLayout.Member, _ type: JSON, isCase: Bool) -> JSON {
@@ -138,6 +145,7 @@ private struct SchemaReader {
     private var indexes: [String: Int] = [:]
     /// The types in the order of their indexes, from 1 on.
     private var found: [(name: String, form: SettingsTree)] = []
+    private(set) var zeroFields: [Int: [String]] = [:]
 
     init(_ table: [String: SettingsTree]) { self.table = table }
     static func refusal(_ reason: String) -> TriremeError { TriremeError(.invalidArgument, reason.printable) }
@@ -148,6 +156,9 @@ private struct SchemaReader {
         while nodes.count <= found.count {
             let (name, form) = found[nodes.count - 1]
             nodes.append(try node(form, in: name.isEmpty ? "a type" : name))
+            if case .object(let parts) = form {
+                zeroFields[nodes.count - 1] = parts["addedAsZero"]?.items.compactMap(\.text)
+            }
             nodes[nodes.count - 1].name = String(name.prefix { $0 != "#" })
         }
         return nodes

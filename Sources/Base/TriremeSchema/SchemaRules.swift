@@ -83,6 +83,8 @@ package protocol SchemaFollower: AnyObject {
     /// Set where that migration has left data behind that no version reads.
     var migrationFault: String? { get }
     var oldestVersion: Int { get }
+    /// Why the service must not start, where one of its hooks is mistyped.
+    var hookFault: String? { get }
     /// The lowest version under which a transaction or a move waits for its outcome. No batch is being executed meanwhile.
     var oldestOpenVote: Int? { get }
     /// While set, the partition casts no new votes. No batch is being executed meanwhile.
@@ -93,8 +95,8 @@ package protocol SchemaFollower: AnyObject {
 package struct ServiceTerms {
     package var provesSnapshots: Bool = false
     package var acceptsLossyRestore: Bool = false
-    /// Whether the next restore may lose the values of retired fields.
-    package var dropsRetired: Bool = false
+    /// Whether the state that is restored, or was restored last, is another cluster's.
+    package var isBackup: Bool = false
     /// Whether snapshots have each large table in its order. Releases before cluster version 20 load any other order slowly.
     package var ordersTables: Bool = true
     /// Any thread that executes may call it.

@@ -28,7 +28,9 @@ public struct ServiceSchema: Sendable {
     }
 
     package let stored: Stored
-    let types: TypeLayout
+    private(set) var types: TypeLayout
+    /// See `ReplicatedService.acceptedChanges`. Each program judges itself by them, so no cluster stores them.
+    private(set) var acceptedPaths: [String] = []
 
     package init(_ types: TypeLayout, version: Int, transactionsVersion: Int?, movesVersion: Int?, streamsVersion: Int?)
     {
@@ -62,43 +64,22 @@ public struct ServiceSchema: Sendable {
     package func with(migratedVersions: [Int]) -> ServiceSchema {
         var stored = stored
         stored.nodes[0].retired = migratedVersions.map(String.init)
-        return ServiceSchema(stored) ?? self
+        return ServiceSchema(stored)?.with(zeroFields: types.zeroFields).with(acceptedPaths: acceptedPaths) ?? self
+    }
+    func with(zeroFields: [Int: [String]]) -> ServiceSchema {
+        var schema: ServiceSchema = self
+        schema.types.zeroFields = zeroFields
+        return schema
+    }
+    package func with(acceptedPaths: some Sequence<String>) -> ServiceSchema {
+        var schema: ServiceSchema = self
+        schema.acceptedPaths = acceptedPaths.sorted()
+        return schema
     }
 
     package subscript(role: Role) -> TypeLayout { types[role.rawValue] }
     package func difference(from other: ServiceSchema, in role: Role) -> TypeDifference {
         TypeDifference(of: self[role], from: other[role], name: role.name)
-    }
-
-    /// Checks that this program can follow an earlier one in a running cluster, and serve its clients.
-    ///
-    /// It is stricter than a cluster: every rename has to be declared, and every case or field that is gone. A new version excuses no
-    /// change that older clients would notice.
-    ///
-    /// - Throws: `stateMachine`, with the type, the field and the remedy.
-    public func check(after earlier: ServiceSchema) throws(TriremeError) { try check(after: earlier, accepting: []) }
-
-    /// The same check, with exceptions for edits that only look like a change of meaning.
-    ///
-    /// - Parameter paths: fields whose new type you have examined, as the error names them, such as `State.balances`.
-    public func check(after earlier: ServiceSchema, accepting paths: Set<String>) throws(TriremeError) {
-        let meanings = meaningChanges(after: earlier).filter { !paths.contains($0.path) }.map {
-            $0.sentence + "; if no value changes its meaning, pass accepting: [\"\($0.path)\"]"
-        }
-        let doubts = Role.messages.map { difference(from: earlier, in: $0) }.flatMap { difference in
-            difference.lacking.map(Self.advice(lacking:))
-                + difference.relabeled.map {
-                    "\($0) has taken another field's place: declare it as .renamed if it is that field, or keep that one"
-                }
-        }
-        let reason =
-            stored.version < earlier.stored.version
-            ? "its newestVersion is \(stored.version), and was \(earlier.stored.version): never lower it"
-            : conflict(with: earlier) ?? misfit(in: earlier, version: earlier.stored.version, isLatest: true)
-                ?? doubts.first ?? self[.state].undeclaredLoss(from: earlier[.state], name: Role.state.name)
-                ?? meanings.first
-        guard let reason else { return }
-        throw TriremeError(.stateMachine, "the service does not fit the earlier schema, since \(reason)")
     }
 
     // MARK: Who fits
@@ -117,10 +98,17 @@ public struct ServiceSchema: Sendable {
         }
     }
 
+    func fieldChanges(after earlier: ServiceSchema, in role: Role) -> [FieldChange] {
+        FieldChange.all(in: self[role], after: earlier[role], name: role.name, isState: role == .state)
+    }
+
     /// Why a client with these types cannot use a service.
     package func conflict(asClientOf service: ServiceSchema) -> String? {
         if let conflict = conflict(with: service) { return conflict }
         guard stored != service.stored else { return nil }
+        if let path = Role.messages.lazy.compactMap({ difference(from: service, in: $0).relabeled.first }).first {
+            return Self.advice(relabeled: path)
+        }
         return service.meaningChanges(after: self, in: Role.messages).first {
             $0.isCertain
         }.map {
@@ -155,7 +143,7 @@ public struct ServiceSchema: Sendable {
         earlier.keptRoles.lazy.compactMap { difference(from: earlier, in: $0).conflict }.first
     }
 
-    /// Why a member with these types cannot execute under a schema, and the remedy.
+    /// Why a member with these types cannot execute under a schema, and the remedy. ``SchemaChange`` judges what values mean.
     ///
     /// - Parameters:
     ///   - version: of the service, which that schema has brought into force.
@@ -219,7 +207,10 @@ public struct ServiceSchema: Sendable {
     private func stateConflict(with other: ServiceSchema) -> String? {
         self[.state].stateConflict(with: other[.state], name: Role.state.name)
     }
-    private static func advice(lacking path: String) -> String {
+    static func advice(relabeled path: String) -> String {
+        "\(path) has taken another field's place: declare it as .renamed if it is that field, or keep that one"
+    }
+    static func advice(lacking path: String) -> String {
         "\(path) is missing: keep it, declare its new name as .renamed, or run the release that has it"
     }
 
@@ -237,6 +228,9 @@ public struct ServiceSchema: Sendable {
     /// Whether a member with these types decodes all that another one sends.
     package func knows(allOf other: ServiceSchema) -> Bool {
         stateConflict(with: other) == nil
+            && Role.allCases.allSatisfy {
+                fieldChanges(after: other, in: $0).allSatisfy { $0.kind == .unconfirmedZero }
+            }
             && Role.messages.map { difference(from: other, in: $0) }.allSatisfy {
                 $0.conflict == nil && !$0.acceptsLess && $0.revived.isEmpty && $0.forgotten.isEmpty
             }

@@ -81,7 +81,7 @@ public struct ByzantineReplica<Service: ReplicatedService>: Sendable {
         let shared = try MemberShare(setup, logger: logger)
         self.coder = coder
         thread = try await MemberThread(shared, onFailure: onFailure) { (started) throws(TriremeError) in
-            let runner = TypedRunner(sent.service, wires: coder.wires, shared)
+            let runner = try TypedRunner(sent.service, wires: coder.wires, shared)
             try MemberReactor(shared, runner).run(
                 at: dataDirectory, format ? .founding : joins ? .joining : .again, backup: backup, filter: filter,
                 started: started)

@@ -242,6 +242,9 @@ public struct ReplicaCore: ~Copyable {
             placement.retire()
         case .end:
             reports.isLast = true
+            // The next start then reaches the last state without the others.
+            learner.notedAt = 0
+            noteDecided(into: &effects)
             statusDue(in: 0)
         case .readmitted:
             election.calmUntil = 0

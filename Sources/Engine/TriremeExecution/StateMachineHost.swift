@@ -337,6 +337,11 @@ package final class StateMachineHost: Application {
         drain()
         return record.during(.digest) { digests.computeHere() }
     }
+    package func digestNow() -> TimedDigest {
+        var digest: TimedDigest = TimedDigest(stateDigest)
+        digest.events = feeds.eventSum
+        return digest
+    }
     package var sessionDigest: UInt64 { envelopes.digest }
 
     package func beginDigest() -> TimedDigest? {
@@ -409,7 +414,7 @@ package final class StateMachineHost: Application {
     package var feedBoard: FeedBoard { feeds.board }
     package var snapshotFiles: SnapshotFiles? { settings.files }
     package var feedKeeper: (any FeedKeeper)? { feeds.keeper }
-    package func tell(isRefusing: Bool) { feeds.tell(isRefusing: isRefusing) }
+    package func tell(_ trust: StateTrust) { feeds.tell(trust) }
     package var hasSubscribers: Bool { feeds.board.isAwaited }
     package func executionTurnEnded() {
         feeds.turnEnded()

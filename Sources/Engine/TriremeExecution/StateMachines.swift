@@ -58,6 +58,7 @@ package struct StateMachines {
         if ![0, count].contains(files.count) {
             return "\(files.count) of \(count) partitions have stateFiles: give them to all, or to none"
         }
+        if let fault = followers.first?.hookFault { return fault }
         guard newestVersion > 0 else { return nil }
         if !(1...newestVersion).contains(oldestVersion) {
             return

@@ -58,8 +58,10 @@ public protocol Application: AnyObject {
     func skipOwn(batches count: Int)
     /// Execution passes over a batch of this slot: a lost one, on the operator's word, or one that does not expand.
     func skipLost(in slot: UInt64, lane: ReplicaID)
-    /// The replica begins or ceases to refuse its clients, since its state differs from the majority's. Consumers of the feeds hear so too.
-    func tell(isRefusing: Bool)
+    /// The replica's trust in its state has changed. Consumers of the feeds wait or are refused as its clients are.
+    func tell(_ trust: StateTrust)
+    /// The digest with the sum of the events, on this thread.
+    func digestNow() -> TimedDigest
     /// A turn has ended: consumers of the feeds that have news are woken, once.
     func executionTurnEnded()
     /// Whether a consumer of the feeds waits for news.
@@ -190,7 +192,8 @@ extension Application {
     public func snapshotBecameDurable() {}
     public func beginRestore(slot: UInt64) throws { try beginRestore() }
     public func skipLost(in slot: UInt64, lane: ReplicaID) {}
-    public func tell(isRefusing: Bool) {}
+    public func tell(_ trust: StateTrust) {}
+    public func digestNow() -> TimedDigest { TimedDigest(stateDigest) }
     public func executionTurnEnded() {}
     public var hasSubscribers: Bool { false }
     public var nextTurnAt: UInt64 { .max }

@@ -24,8 +24,10 @@ public struct LastState: ~Copyable {
     public let slotsLeftOut: UInt64
     /// The disk has lost something of the log.
     public let isDamaged: Bool
-    /// A majority had outvoted this replica's state.
-    public var hasDiverged: Bool { directory.superblock.divergedSlot > 0 }
+    /// A majority had outvoted this replica's state, or it differed and no majority agreed.
+    public var hasDiverged: Bool {
+        directory.superblock.divergedSlot > 0 || !directory.superblock.doubt.members.isEmpty
+    }
     public var member: ReplicaID { directory.superblock.identity.replica }
     /// The last roles that the log notes; `nil` while they are those of the founding.
     public var shape: Shape? { recovered.core.epochs.current.shape }
@@ -84,6 +86,8 @@ public struct LastState: ~Copyable {
                 if reached < end { (slot, cut) = (reached, ahead.cut) }
             }
         }
+        recovered.proof.drop(after: slot)
+        recovered.waiveProof(settings, isExcused: directory.superblock.divergedSlot > 0)
         votedSlots = slot - min(slot, decided)
         slotsBehindGap = recovered.core.highestKnown - last
         slotsLeftOut = last - slot
@@ -106,7 +110,9 @@ public struct LastState: ~Copyable {
         // Only the snapshot's header has the versions that say how to read it.
         if let snapshot = directory.snapshot?.description ?? directory.superblock.snapshot {
             var readBytes: UInt64 = 0
-            _ = try application.restore(snapshot, digest: directory.snapshot?.digest, recovered.restoreCheck) {
+            let warning = try application.restore(
+                snapshot, name: directory.snapshot?.name, digest: directory.snapshot?.digest, recovered.restoreCheck
+            ) {
                 (take) throws(StorageError) in
                 try directory.readSnapshot { (piece, isLast) throws(StorageError) in
                     try take(piece, isLast)
@@ -114,6 +120,7 @@ public struct LastState: ~Copyable {
                     progress("restoring the snapshot", readBytes, snapshot.lengthBytes)
                 }
             }
+            if warning != nil { recovered.proof.waive(through: .max) }
         } else {
             try application.beginEmpty()
         }
@@ -127,6 +134,7 @@ public struct LastState: ~Copyable {
                 application.use(recovered.core.executor.cut.versions)
                 application.schemaKeeper?.endSlot()
                 try heedSchema(of: application)
+                try prove(application)
                 continue
             }
             for sequence in first...last {
@@ -160,6 +168,15 @@ public struct LastState: ~Copyable {
             }
         }
         if let finding = recovered.core.fatal { throw StorageError(.damaged, finding) }
+    }
+
+    /// A slot has ended.
+    private mutating func prove(_ application: any Application) throws(StorageError) {
+        guard case let slot = recovered.core.executor.slot, slot == recovered.proof.lastSlot else { return }
+        let marker: StateMarker = StateMarker(restoredSlot: recovered.core.snapshot.slot)
+        do { try recovered.proof.check(marker.mark(of: application.digestNow(), slot: slot)) } catch {
+            throw StorageError(.stateMachine, error.sentence)
+        }
     }
 
     private func heedSchema(of application: any Application) throws(StorageError) {

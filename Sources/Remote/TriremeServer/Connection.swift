@@ -48,6 +48,7 @@ final class Connection {
     var isHeld: Bool = false
     /// Set while that message waits although its queue has nothing in flight. Other connections have all the room then.
     @exclusivity(unchecked) var starvedSince: UInt64?
+    @exclusivity(unchecked) var rangeCatchUp: RangeCatchUp = RangeCatchUp()
     /// Its share of the memory for large messages.
     var largeBytes: Int = 0
     @exclusivity(unchecked) private var window: ReplyWindow
@@ -228,6 +229,11 @@ final class Connection {
         } else {
             fail(queue, TriremeError(refusal), mayBeExecuted: false)
         }
+    }
+
+    func finishLearningRanges(_ failure: TriremeError?) {
+        if failure == nil { rangeCatchUp.finish() }
+        if let failure, stage == .open { dismiss(TriremeError(.unavailable, failure.message)) }
     }
 
     // MARK: Subscriptions

@@ -88,6 +88,10 @@ final class ListenerLoop: @unchecked Sendable {
 
     func stop() { isStopped = true }
     func touch(id: UInt64) { connections[id].map(touch) }
+    func finishLearningRanges(id: UInt64, _ failure: TriremeError?) {
+        connections[id]?.finishLearningRanges(failure)
+        touch(id: id)
+    }
     func finishHold(id: UInt64, _ failure: TriremeError?) {
         connections[id]?.finishHold(failure)
         touch(id: id)

@@ -19,9 +19,11 @@ final class Requests {
     /// By `RequestQueue.index`. Each strength has its own client, so that none holds up another.
     private let readers: [SharedClient]
     private var shedder: LoadShedder
+    /// Set at a shard of a typed service.
+    private let owner: KeyOwner?
 
     init(_ replica: Replica, _ mailbox: Mailbox) throws(TriremeError) {
-        (self.replica, self.mailbox) = (replica, mailbox)
+        (self.replica, self.mailbox, owner) = (replica, mailbox, replica.host.schemas?.owner)
         shedder = LoadShedder(replica.host.clients.overload)
         commands = try SharedClient(replica, bell: mailbox.bell)
         readers = try (0..<RequestQueue.commands.index).map { (_) throws(TriremeError) in
@@ -73,7 +75,8 @@ final class Requests {
                     oldestUnanswered: header.oldestUnanswered)
                 let each = connection.claimsRanges ? 0 : items.each
                 return try client.submit(
-                    each > 0 ? items.bytes : first(of: items, from: connection, isQuery: false), each: each,
+                    each > 0 ? ownRun(of: items, from: connection) : first(of: items, from: connection, isQuery: false),
+                    each: each,
                     id: header.session == 0 ? nil : id, deadline: deadline, from: connection.caller.user)
             }
         case .reads(let strength, let items):
@@ -120,25 +123,46 @@ final class Requests {
         return true
     }
 
+    /// The commands before the first one that is refused. It throws if there are none.
+    @inline(__always)
+    private func ownRun(of items: Items, from connection: Connection) throws(TriremeError) -> UnsafeRawBufferPointer {
+        guard owner != nil else { return items.bytes }
+        var rest: Items = items
+        _ = try first(of: rest, from: connection, isQuery: false)
+        repeat {
+            rest.removeFirst(1)
+        } while rest.count > 0 && (try? first(of: rest, from: connection, isQuery: false)) != nil
+        return items.prefix(items.count - rest.count).bytes
+    }
+
     @inline(__always)
     private func first(of items: Items, from connection: Connection, isQuery: Bool) throws(TriremeError)
         -> UnsafeRawBufferPointer
     {
-        guard connection.claimsRanges else { return items.first }
+        guard connection.claimsRanges || owner != nil && !isQuery else { return items.first }
         if let limit = replica.host.schemas?.types.brokenLimit(
-            UnsafeRawBufferPointer(rebasing: items.first.dropLast(2)), isQuery)
+            UnsafeRawBufferPointer(rebasing: items.first.dropLast(connection.claimsRanges ? 2 : 0)), isQuery)
         {
             throw TriremeError(.invalidArgument, "the request was refused, since \(limit.advice)")
         }
-        return try ClaimedRange.check(items.first) { request in
+        guard connection.claimsRanges else {
+            try owner?.admit(items.first)
+            return items.first
+        }
+        var range: Int?
+        let request: UnsafeRawBufferPointer = try ClaimedRange.check(items.first) { request in
             // The service's `key(ofQuery:)` may trap, too.
             let note = isQuery ? trm_reads_note() : nil
             note?.pointee = trm_read(
                 bytes: request.baseAddress, count: request.count, tell: { Requests.tellOfCrash($0) },
                 listener: Unmanaged.passUnretained(connection).toOpaque())
             defer { note?.pointee = trm_read() }
-            return replica.host.schemas?.types.range(request, isQuery)
+            range = replica.host.schemas?.types.range(request, isQuery)
+            return range
         }
+        // A caller that has named no key has made no claim.
+        if !isQuery { try range == nil ? owner?.admit(request) : owner?.admit(range: range) }
+        return request
     }
     private func order(_ request: HoldRequest, from connection: Connection) throws(Malformed) {
         guard connection.holdChange == nil else {
@@ -222,6 +246,7 @@ final class Requests {
             let taken = try call(&shared.client, room)
             shared.note(taken, of: connection, in: queue)
             connection.starvedSince = nil
+            connection.rangeCatchUp.noteSuccess()
             return taken
         } catch {
             // A refusal waits for the outcomes before it.
@@ -231,8 +256,22 @@ final class Requests {
                 return 0
             }
             connection.starvedSince = nil
+            if error.code == .conflict, owner?.mayLag == true, !connection.rangeCatchUp.takeFinished() {
+                learnRanges(for: connection)
+                return 0
+            }
             connection.fail(queue, error, mayBeExecuted: false)
             return 1
+        }
+    }
+
+    /// The client may know of a move that this replica has yet to execute. So a foreign key is refused only after a linearizable read ◆.
+    private func learnRanges(for connection: Connection) {
+        guard connection.rangeCatchUp.begin() else { return }
+        Task { [replica, mailbox, id = connection.id] in
+            var failure: TriremeError?
+            do throws(TriremeError) { try await replica.catchUpWithHolds() } catch { failure = error }
+            mailbox.post { [failure] in $0.finishLearningRanges(id: id, failure) }
         }
     }
 }

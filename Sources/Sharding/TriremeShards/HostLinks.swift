@@ -91,6 +91,8 @@ package final class ShardSignals: Sendable {
         }
     }
     var all: [Int: ShardSignal] { state.withLock { $0.signals } }
+    /// As far as this host has learnt of moves.
+    func owner(ofRange range: Int) -> Int? { state.withLock { $0.atlas }?.owner(ofRange: range) }
 
     private func note(_ view: RangeView, of shard: Int) {
         state.withLock { state in _ = state.atlas?.learn(view.places.runs) ?? state.early.merge(view.places.runs) }

@@ -55,7 +55,7 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
         try start.checkReach(in: start.configuration)
         start.hasShares = ShareRules<Service>.declared != nil
         try start.checkShares(of: "\(Service.self)")
-        let signals = ShardSignals()
+        let (signals, file) = (ShardSignals(), start.configuration)
         raw = try await ShardHost(start) { (shard) throws(TriremeError) in
             let services = services(shard.id)
             let history = try ServiceHistory(
@@ -65,6 +65,11 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
             let replica = try await shard.replica(
                 machine(services, coder.wires, signals[shard.id]).showing(signals[shard.id]))
             history.noteStart(logger: shard.logger)
+            let (id, founding, signal) = (shard.id, file.shard(shard.id)?.ranges ?? [], signals[shard.id])
+            replica.host.schemas?.owner = KeyOwner(shard: id, types: coder.wires.types) { [weak signals] range in
+                founding.contains { $0.contains(range) } || signal.hasSeenMove(of: range)
+                    || signals?.owner(ofRange: range) == id
+            }
             return replica
         }
         router = ServiceRouter(
@@ -185,7 +190,7 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
         raw.commands(of: shards, after: cursor).commands(coder)
     }
 
-    /// The replicas that run here, by shard. Send each only keys of its own shard.
+    /// The replicas that run here, by shard. Each refuses a command whose key belongs to another shard.
     public var replicas: [Int: ServiceReplica<Service>] { raw.replicas.mapValues { ServiceReplica($0, coder: coder) } }
 
     /// Ends all replicas at once.

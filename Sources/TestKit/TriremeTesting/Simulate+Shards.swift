@@ -102,8 +102,8 @@ public final class SimulatedShards<Service: TransactionalService> {
         try move(ranges: ranges, to: shard, between: {})
     }
 
-    /// Moves ranges, and calls `whileCopying` once, when their parts are copied and they still take commands. Change them there, and check
-    /// them after the move: a change without `noteChange` is missing then.
+    /// Moves ranges, and calls `whileCopying` once, when their parts are copied and they still take commands. Change them there: the call
+    /// throws if the service has forgotten a `noteChange`.
     public func move(ranges: some Sequence<Int>, to shard: Int, whileCopying: () throws -> Void) throws
     where Service: StreamableService {
         var hasCalled = false
@@ -122,7 +122,8 @@ public final class SimulatedShards<Service: TransactionalService> {
         } _: { (coordinator) async throws(TriremeError) in
             var failure: TriremeError?
             do throws(TriremeError) {
-                _ = try await Mover(coordinator, to: shard, pace: .full).move(wanted, progress: nil)
+                let progress = try await Mover(coordinator, to: shard, pace: .full).move(wanted, progress: nil)
+                if progress.hasMissedChanges { failure = TriremeError(.stateMachine, MoveProgress.missedChanges) }
             } catch { failure = error }
             // A real host has the shards drop what has left them, or what came in vain, in the background.
             for shard in touched where try await coordinator.rounds.streams(of: shard, .linearizable)?.canStream == true

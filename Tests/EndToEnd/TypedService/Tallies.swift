@@ -25,7 +25,7 @@ struct Tallies: MovableService {
     struct Event: Evolving {
         var key: String, total: Int, note: String?
 
-        static var edits: [TypeEdit] { [.added("note")] }
+        static var edits: [TypeEdit] { [.addedAsZero("note")] }
     }
     var totals: [String: Int] = [:]
 

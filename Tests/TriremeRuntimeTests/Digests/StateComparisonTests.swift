@@ -79,9 +79,11 @@ private struct Members {
         members.checkpoint(25, [3, 7, 7])
         #expect(members.outvoted.isEmpty)
         #expect(members.all.map { $0.mayBeCopy(2) } == [true, true, true])
+        #expect(members.all[0].doubtsState)
         // The operator settles it, and the next difference is judged as usual.
         for member in 1...2 { members.all[member].replaceOwnState() }
         members.checkpoint(30, [3, 3, 3])
+        #expect(!members.all[0].doubtsState)
         members.checkpoint(40, [7, 4, 4])
         #expect(members.outvoted == [0])
     }

@@ -110,7 +110,7 @@ final class FileMember {
             switch reader.next() {
             case .entry(_, let value): events.append(Array(value))
             case .atEnd: return events
-            case .trimmed, .keepsNothing, .loading, .unreadable: return nil
+            case .trimmed, .keepsNothing, .loading, .withheld, .unreadable: return nil
             }
         }
     }

@@ -296,7 +296,7 @@ extension HandReplica {
         }
         all.fill(slots: 5)
         if isOutvoted {
-            all[1].host.tell(isRefusing: true)
+            all[1].host.tell(.outvoted)
             try all.replace(3, from: 2)
             all.talk(6_000)
             #expect(all.hasAll(3))

@@ -127,7 +127,7 @@ import TriremeRuntime
                         let isRight = entry.place == place && value[2] == place.slot % 256 && value[3] == place.number
                         if !isRight { wrong.add(1, ordering: .relaxed) }
                     case .trimmed(let oldest): reader = board.reader(of: .events, after: oldest)
-                    case .atEnd, .keepsNothing, .loading, .unreadable: sched_yield()
+                    case .atEnd, .keepsNothing, .loading, .withheld, .unreadable: sched_yield()
                     }
                 }
                 ended.signal()

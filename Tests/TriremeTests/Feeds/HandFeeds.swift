@@ -37,7 +37,7 @@ extension JournalReader {
                     Kept(place: entry.place, value: Array(value), session: entry.session, timestamp: entry.timestamp))
             case .atEnd: return (all, .atEnd)
             case .keepsNothing: return (all, .keepsNothing)
-            case .loading: return (all, .loading)
+            case .loading, .withheld: return (all, .loading)
             case .unreadable: return (all, .unreadable)
             case .trimmed(let oldest): return (all, .trimmed(oldest))
             }

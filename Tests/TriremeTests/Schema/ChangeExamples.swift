@@ -18,23 +18,23 @@ import Trireme
     }
     struct Wallets: MigratingService {
         /// The balances under version 1. Version 2 keeps this empty.
-        var euros: [Int: Int] = [:]
-        var cents: [Int: Int] = [:]
+        var euros: [Int: Int128] = [:]
+        var cents: [Int: Int128] = [:]
 
         static var newestVersion: Int { 2 }
         static var migrations: [Int: StateMigration] {
-            [2: { state in (state.cents, state.euros) = (state.euros.mapValues { $0 &* 100 }, [:]) }]
+            [2: { state in (state.cents, state.euros) = (state.euros.mapValues { $0 * 100 }, [:]) }]
         }
         static var formerProperties: [Int: [PartialKeyPath<Self>]] { [2: [\.euros]] }
 
         mutating func execute(_ deposit: (account: Int, euros: Int), in context: inout Context) {
             guard context.version >= 2 else {
-                euros[deposit.account, default: 0] &+= deposit.euros
+                euros[deposit.account, default: 0] += Int128(deposit.euros)
                 return
             }
-            cents[deposit.account, default: 0] &+= deposit.euros &* 100
+            cents[deposit.account, default: 0] += Int128(deposit.euros) * 100
         }
-        func answer(_ account: Int) -> Int { cents[account] ?? euros[account, default: 0] &* 100 }
+        func answer(_ account: Int) -> Int128 { cents[account] ?? euros[account, default: 0] * 100 }
     }
 
     @Test func theWalletsKeepTheirBalance() throws {

@@ -170,7 +170,7 @@ import TriremeClient
         struct Plain { var memo: String? }
         struct Declared: Evolving {
             var memo: String?
-            static var edits: [TypeEdit] { [.added("memo")] }
+            static var edits: [TypeEdit] { [.addedAsZero("memo")] }
         }
         let cluster = TestCluster(members: 1)
         cluster.configuration.level = 12
@@ -253,6 +253,7 @@ import TriremeClient
 
     @Test func aNewVersionMayChangeItsRepliesAndThenRefusesOlderClients() async throws {
         struct Wordy: ReplicatedService, Sendable {
+            var balances: [Int: Int] = [:]
             static var newestVersion: Int { 2 }
             mutating func execute(_ command: Tills.First.Command, in context: inout Context) -> String { "done" }
         }

@@ -57,7 +57,7 @@ private enum New: Release {
     struct Contents: Evolving {
         var counts: [Int: Int]
         var names: [Int: String]? = [:]
-        static var edits: [TypeEdit] { [.added("names")] }
+        static var edits: [TypeEdit] { [.addedAsZero("names")] }
     }
     static func account(of command: Command) -> Int {
         switch command {

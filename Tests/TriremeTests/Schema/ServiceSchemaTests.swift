@@ -109,9 +109,9 @@ import TriremeExecution
         }
         struct Purse: Hashable, Evolving {
             var account: Int, name: String?
-            static var edits: [TypeEdit] { [.added("name")] }
+            static var edits: [TypeEdit] { [.addedAsZero("name")] }
         }
-        struct Money { var raw: Int }
+        struct Money: Shops.Number { var raw: Int }
         typealias Pair = (Shops.Account, Shops.Euros)
         typealias Table = LargeDictionary<Int, Int>
         typealias Totals = [Shops.Narrow: Int]
@@ -138,7 +138,11 @@ import TriremeExecution
             let (found, schema) = (try complaint(service, after: base), try ServiceSchema(service))
             #expect(expected.map { found?.contains($0) == true } ?? (found == nil), "\(found ?? "")")
             #expect(try (schema.misfit(in: ServiceSchema(base), version: 1, isLatest: true) == nil) == runs)
-            if runs { try schema.check(after: ServiceSchema(base), accepting: ["State.state", "Command.0.0"]) }
+            #expect(try (schema.refusal(ofUpgradeFrom: ServiceSchema(base), version: 1) == nil) == (found == nil))
+            guard runs else { continue }
+            try schema.check(after: ServiceSchema(base), accepting: ["State.state", "Command.0.0"])
+            let accepting = try ServiceSchema(json: schema.with(acceptedPaths: ["State.state", "Command.0.0"]).json)
+            #expect(try accepting.refusal(ofUpgradeFrom: ServiceSchema(base), version: 1) == nil)
         }
         #expect(
             try ServiceSchema(base).conflict(asClientOf: ServiceSchema(edits[5].0))?.contains(

@@ -60,8 +60,12 @@ enum Shops {
             }
         }
     }
-    struct Account { var raw: Int }
-    struct Euros { var raw: Int }
+    protocol Number: WireRepresentable where Representation == Int {
+        var raw: Int { get }
+        init(raw: Int)
+    }
+    struct Account: Number { var raw: Int }
+    struct Euros: Number { var raw: Int }
     enum Removed: ShopCommand, Evolving {
         case card(Account, Euros)
         static var edits: [TypeEdit] { [.retired("cheque")] }
@@ -99,8 +103,9 @@ enum Shops {
         var account: Int
         init(_ account: Int) { self.account = account }
     }
-    struct Wide: Key {
+    struct Wide: Key, Evolving {
         var account: Int, purse: String?
+        static var edits: [TypeEdit] { [.addedAsZero("purse")] }
         init(_ account: Int) { self.account = account }
     }
 
@@ -115,7 +120,8 @@ enum Shops {
         var totalCents: Int { 100 * euros.values.reduce(0, +) }
     }
     /// A second migration would lose what was paid since the first.
-    struct InBoth: ShopBooks {
+    struct InBoth: ShopBooks, Evolving {
+        static var edits: [TypeEdit] { [.addedAsZero("cents")] }
         var euros: [Narrow: Int] = [:], cents = 0
         static var versions: ClosedRange<Int> { 1...2 }
         mutating func add(_ amount: Int, to account: Int, version: Int) {
@@ -124,7 +130,8 @@ enum Shops {
         mutating func migrate() { (cents, euros) = (100 * euros.values.reduce(0, +), [:]) }
         var totalCents: Int { cents + 100 * euros.values.reduce(0, +) }
     }
-    struct InCents: ShopBooks {
+    struct InCents: ShopBooks, Evolving {
+        static var edits: [TypeEdit] { [.addedAsZero("cents")] }
         var euros: [Narrow: Int] = [:], cents = 0
         static var versions: ClosedRange<Int> { 2...2 }
         mutating func add(_ amount: Int, to account: Int, version: Int) { cents += 100 * amount }
@@ -133,6 +140,10 @@ enum Shops {
     }
 }
 
+extension Shops.Number {
+    var representation: Int { raw }
+    init(representation: Int) { self.init(raw: representation) }
+}
 extension Shops.Key { static func < (a: Self, b: Self) -> Bool { a.account < b.account } }
 
 extension TestCluster {

@@ -34,7 +34,7 @@ enum Tills {
         struct Reply: Evolving, Equatable {
             var balance: Int
             var echo: String?
-            static var edits: [TypeEdit] { [.added("echo")] }
+            static var edits: [TypeEdit] { [.addedAsZero("echo")] }
         }
         struct Event: Equatable { var cents: Int }
         var accounts: [Int: Int] = [:]

@@ -31,10 +31,9 @@ private struct Market<Command: Release, Since: Release>: TransactionalService {
         static var number: Int { 1 }
     }
     private enum Second: Release {
-        struct Purchase { var place, cents: Int }
         case refund
         case swap([Int: String?])
-        case buy(Purchase)
+        case buy(seat: Int, price: Int)
         static var number: Int { 2 }
     }
     private enum Longer: Release {

@@ -144,6 +144,8 @@ extension ShardHostTests {
 
         @Test(.timeLimit(.minutes(2))) func aReplicaWithAnotherStateDoesNotTakeOver() async throws {
             let cluster = try Hosts(1, shards: [[0]], durability: .disk)
+            // Otherwise the new replica may repair itself, and rightly take over.
+            cluster.configuration.onDivergence = .alarm
             let host = try await cluster.found(FirstComer())[0]
             #expect(try await host.submit(1, timeout: long))
             let (drain, new) = try await stalledDrain(of: 0, in: cluster, reason: "has a state that differs")
@@ -156,6 +158,7 @@ extension ShardHostTests {
             let cluster = try Hosts(3, shards: [[0, 1, 2]], durability: .disk)
             // A right sequencer would finish the drain, so a pause must not bring one.
             cluster.configuration.timeouts.suspicionMinMilliseconds = 2_000
+            cluster.configuration.onDivergence = .alarm
             let hosts = try await cluster.found(FirstComer())
             try await hosts[0].submit(2, timeout: long)
             let replicas = hosts.compactMap { $0.raw.replicas[0] }

@@ -9,6 +9,10 @@ extension ShardHostTests {
         private func isJoining(_ host: ShardHost, shard: Int) -> Bool {
             host.replicas[shard]?.host.board.report.readiness == .joining
         }
+        /// A host that has just stopped may still rename a small file there.
+        private func erase(_ path: String) async throws {
+            try await eventually { (try? FileManager.default.removeItem(atPath: path)) != nil }
+        }
 
         @Test func aShardWhoseMembersAreAllEmptiedIsNotFoundedAgain() async throws {
             let cluster = try Hosts(2, shards: [[0], [1]], durability: .disk)
@@ -27,7 +31,7 @@ extension ShardHostTests {
             try await eventually { isJoining(emptied, shard: 0) }
 
             cluster.running.removeValue(forKey: 0)?.stop()
-            try FileManager.default.removeItem(atPath: cluster.directory + "/0")
+            try await erase(cluster.directory + "/0")
             try FileManager.default.moveItem(atPath: cluster.directory + "/volume", toPath: cluster.directory + "/0")
             let mounted = try await cluster.start(0, format: true, service: TransactionExamples.Bank()).raw
             try await eventually { mounted.replicas[0]?.host.board.report.readiness == .ready }

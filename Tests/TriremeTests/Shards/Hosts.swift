@@ -53,7 +53,7 @@ final class Hosts {
             let file = BackupPlace.file("\(set)/shard-\(shard)")
             _ = try ReplicaHost.restore(
                 configuration.ofShard(shard), replica: id, dataDirectory: "\(directory)/\(id)/shard-\(shard)",
-                from: file, checksum: Backup.check(file) { _, _ in true }.checksum
+                from: file, set: (Backup.check(file) { _, _ in true }.checksum, configuration.clusterID)
             ) { _, _ in true }
         }
     }

@@ -52,8 +52,13 @@ extension ShardHostTests {
 
         /// The client stands for a router whose map is old. Only a refusal lets that send a command to another shard.
         @Test func aRemovedShardAnswersAllThatItHasTaken() async throws {
+            struct Anywhere: ShardedService {
+                var count = 0
+                static func key(of command: Int) -> ShardKey { "" }
+                mutating func execute(_ command: Int, in context: inout Context) { count += command }
+            }
             let cluster = try Hosts(2, shards: [[0]])
-            let hosts = try await cluster.found(Tally())
+            let hosts = try await cluster.found(Anywhere())
             try await hosts[0].raw.change(.addShard(on: [0, 1]))
             let shard = try #require(hosts[0].raw.map[1])
             let remote = try await RemoteCluster(

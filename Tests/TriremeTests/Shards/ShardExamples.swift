@@ -11,8 +11,10 @@ enum ShardExamples {
         static func key(ofQuery account: Int) -> ShardKey { ShardKey(account) }
 
         mutating func execute(_ deposit: Deposit, in context: inout Context) -> Int {
-            balances[deposit.account, default: 0] &+= deposit.amount
-            context.emit(deposit)
+            if case (let sum, false) = answer(deposit.account).addingReportingOverflow(deposit.amount) {
+                balances[deposit.account] = sum
+                context.emit(deposit)
+            }
             return answer(deposit.account)
         }
         func answer(_ account: Int) -> Int { balances[account] ?? 0 }

@@ -70,6 +70,9 @@ import TriremeExecution
                         reader.hasNews || isRefused || isEnough?(hub.board.passedTime) == true
                     }
                 case .loading: await hub.waitForFiles { reader.hasNews || isRefused }
+                case .withheld:
+                    if hasEnded { throw .ended }
+                    await hub.wait(for: kind) { reader.hasNews || isRefused }
                 case .unreadable(let reason): throw reason.map { .unreadable(kind, $0) } ?? .ended
                 case .keepsNothing:
                     // This replica may not have executed a hold yet.

@@ -109,7 +109,7 @@ extension Replica {
     }
 
     /// Returns when this replica has executed all that was acknowledged before, or at once where the cluster version has no holds.
-    func catchUpWithHolds(timeout: Duration? = nil) async throws(TriremeError) {
+    package func catchUpWithHolds(timeout: Duration? = nil) async throws(TriremeError) {
         for attempt in 1... {
             do {
                 _ = try await submitHoldControl(.nothing, timeout: timeout)

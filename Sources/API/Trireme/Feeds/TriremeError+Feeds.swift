@@ -35,7 +35,7 @@ extension TriremeError {
     }
     static let divergedFeed = TriremeError(
         .unavailable,
-        "this replica's state has differed from the majority's, so its events may differ too: read at another replica, and resync this one"
+        "this replica has differed from other members, so its events may differ too: read at another replica, and see the log of this one"
     )
     static func foreign(_ position: FeedPosition, _ facts: FeedFacts) -> TriremeError {
         guard let era = facts.era(of: position.cluster, at: position.place) else {

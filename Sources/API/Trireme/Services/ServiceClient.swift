@@ -37,6 +37,7 @@ public struct ServiceClient<Service: ReplicatedService>: ~Copyable, @unchecked S
         _ command: Service.Command, id: CommandID? = nil, deadline: Deadline? = nil, tag: UInt64
     ) throws(TriremeError) {
         try coder.wires.command.withBytes(of: command, using: &buffer) { (bytes) throws(TriremeError) in
+            try coder.owner?.admit(bytes, mayBeRetry: id != nil)
             if case nil = id { try check.admit(bytes) }
             guard case (nil, nil) = (id, deadline) else {
                 return try base.submit(bytes, id: id, deadline: deadline, tag: tag)

@@ -73,6 +73,8 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
 
     /// For a replica that runs already.
     package init(_ raw: Replica, coder: ServiceCoder<Service>) {
+        var coder: ServiceCoder<Service> = coder
+        coder.owner = raw.host.schemas?.owner
         (self.raw, self.coder, check) = (raw, coder, raw.commandCheck)
     }
 
@@ -87,6 +89,7 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
         durability: ReplyDurability = .quorum, whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> Service.Reply {
         let bytes = coder.wires.command.encode(command)
+        try coder.owner?.admit(bytes, mayBeRetry: id != nil)
         // A retry's first copy may have been executed at a replica that knows a later schema.
         if id == nil { try check.admit(bytes) }
         let submission = try raw.submission(
@@ -108,6 +111,7 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
         durability: ReplyDurability = .quorum, whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
         let bytes = coder.wires.command.encode(command)
+        try coder.owner?.admit(bytes, mayBeRetry: id != nil)
         if id == nil { try check.admit(bytes) }
         return try await coder.reply(to: bytes) { () throws(TriremeError) in
             try await raw.submitWithPosition(

@@ -25,6 +25,7 @@ public struct ServiceSession<Service: ReplicatedService>: Sendable {
         timeout: Duration? = nil
     ) async throws(TriremeError) -> Service.Reply {
         let bytes = coder.wires.command.encode(command)
+        try coder.owner?.admit(bytes)
         guard let attempt = raw.beginAttempt(bytes, deadline: deadline, durability: durability, timeout: timeout) else {
             return try await submitWithPosition(command, deadline: deadline, durability: durability, timeout: timeout)
                 .reply
@@ -49,6 +50,7 @@ public struct ServiceSession<Service: ReplicatedService>: Sendable {
         timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
         let bytes = coder.wires.command.encode(command)
+        try coder.owner?.admit(bytes)
         return try await coder.reply(to: bytes) { () throws(TriremeError) in
             try await raw.submitWithPosition(bytes, deadline: deadline, durability: durability, timeout: timeout)
         }
@@ -56,7 +58,9 @@ public struct ServiceSession<Service: ReplicatedService>: Sendable {
 
     /// Gives a command its number, and does not send it yet. After a timeout you can submit the request again.
     public func prepare(_ command: Service.Command, deadline: Deadline? = nil) throws(TriremeError) -> Request {
-        Request(raw: try raw.prepare(coder.wires.command.encode(command), deadline: deadline))
+        let bytes: [UInt8] = coder.wires.command.encode(command)
+        try coder.owner?.admit(bytes)
+        return Request(raw: try raw.prepare(bytes, deadline: deadline))
     }
 
     /// Submits a prepared command, for the first time or again.

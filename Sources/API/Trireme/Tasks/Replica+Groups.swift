@@ -25,11 +25,17 @@ extension Replica {
     }
 
     @usableFromInline func outcomes(
-        of commands: ByteList, deadline: Deadline?, durability: ReplyDurability, timeout: Duration?
+        of commands: ByteList, admittedBy owner: KeyOwner? = nil, deadline: Deadline?, durability: ReplyDurability,
+        timeout: Duration?
     ) async -> GroupOutcomes {
         defer { extendLifetime(self) }
         return await CommandGroup(commands, deadline: deadline).outcomes(timeout: timeout) { group in
-            do throws(TriremeError) { try submitters.forCommands(durability).take(group) } catch { group.refuse(error) }
+            do throws(TriremeError) {
+                for index in 0..<(owner == nil ? 0 : commands.count) {
+                    try owner?.admit(Array(commands.bytes[commands.range(of: index)]))
+                }
+                try submitters.forCommands(durability).take(group)
+            } catch { group.refuse(error) }
         }
     }
 }
@@ -45,6 +51,8 @@ extension ServiceReplica {
     ) async -> CommandOutcomes<Service.Reply> {
         let list = coder.encode(commands)
         return coder.decode(
-            await raw.outcomes(of: list, deadline: deadline, durability: durability, timeout: timeout), of: list)
+            await raw.outcomes(
+                of: list, admittedBy: coder.owner, deadline: deadline, durability: durability, timeout: timeout),
+            of: list)
     }
 }

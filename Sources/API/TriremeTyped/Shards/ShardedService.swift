@@ -6,7 +6,8 @@ import TriremeWire
 ///
 /// The keys must be the same in every process and version, so do not use `hashValue`.
 public protocol ShardedService: ReplicatedService {
-    /// The key that decides the command's shard. Everything that the command touches has to be in that shard.
+    /// The key that decides the command's shard. Everything that the command touches has to be in that shard, and any other shard refuses it.
+    /// The exception is the empty key, for a service whose shards each keep a share: any shard executes such a command.
     static func key(of command: Command) -> ShardKey
     /// The same for a query.
     static func key(ofQuery query: Query) -> ShardKey
@@ -26,14 +27,16 @@ extension ShardedService {
     /// See ``ServiceTypes/range``.
     static func rangeReader() -> @Sendable (UnsafeRawBufferPointer, Bool) -> Int? {
         let (commands, queries) = (try? Wire<Command>(), try? Wire<Query>())
-        let shares = ShareRules<Self>.declared
+        let (shares, empty) = (ShareRules<Self>.declared, ShardKey(utf8: ""))
         // Any shard may execute a command that commutes. No key's range is that of a query which reads a share ◆.
         return { bytes, isQuery in
             isQuery
                 ? queries?.value(from: bytes).map {
                     shares?.readsShare($0) == true ? KeyRange.count : key(ofQuery: $0).range
                 }
-                : commands?.value(from: bytes).flatMap { shares?.commutes($0) == true ? nil : key(of: $0).range }
+                : commands?.value(from: bytes).flatMap { shares?.commutes($0) == true ? nil : key(of: $0) }.flatMap {
+                    $0 == empty ? nil : $0.range
+                }
         }
     }
 }

@@ -8,7 +8,8 @@ import TriremeWire
 /// A part is a small piece of the state that has a number, such as an account or an order. It belongs to one range for good, and no other
 /// part in any shard has its number. All that the state has for a key must be in parts.
 ///
-/// **Call ``ServiceContext/noteChange(to:of:)`` whenever you add, change or remove a part.** A move may lose a change without that call.
+/// Call ``ServiceContext/noteChange(to:of:)`` whenever you add, change or remove a part. Trireme compares both copies in the freeze. If you have
+/// forgotten a call, it copies the ranges again, and freezes them for all of that time.
 ///
 /// A shard has parts some time before it owns them, and some time after. So a total over the whole state counts those twice for a while.
 public protocol StreamableService: MovableService {
@@ -49,6 +50,13 @@ extension StreamableService {
     {
         let contents = service.assumingMemoryBound(to: Self.self).pointee.contents(ofParts: parts, version: version)
         return try? Wire<Cargo<Contents>>().encode(Cargo(contents: contents, timers: timers))
+    }
+    static func digest(ofParts parts: [UInt64], of service: UnsafeRawPointer, version: Int) -> (UInt64, isLarge: Bool) {
+        let page = (
+            parts, service.assumingMemoryBound(to: Self.self).pointee.contents(ofParts: parts, version: version)
+        )
+        guard let wire = try? Wire<([UInt64], Contents)>() else { return (0, false) }
+        return (wire.digest(of: page), wire.isLonger(page, than: 1 << 20))
     }
     static func remove(parts: [UInt64], from service: UnsafeMutableRawPointer) {
         service.assumingMemoryBound(to: Self.self).pointee.remove(parts: parts)

@@ -24,6 +24,18 @@ struct TypedPieces<Service: TransactionalService>: InquiredContents {
     func bytes(of ranges: KeyRanges) -> Int { 0 }
     func hasSurveyed(_ ranges: KeyRanges) -> Bool { true }
 
+    func digest(of page: PartsPage) -> PartsDigest? {
+        guard let streamable = Service.self as? any StreamableService.Type else { return nil }
+        var (parts, next): ([UInt64], UInt64?) = ([], page.first)
+        while let first = next, first <= page.last ?? page.first {
+            parts += streamable.parts(of: page.ranges, from: first, limit: page.limit, in: service)
+            next = parts.last.flatMap { (first..<UInt64.max).contains($0) ? $0 + 1 : nil }
+        }
+        let last: UInt64 = page.last ?? parts.last ?? .max
+        let (value, isLarge) = streamable.digest(ofParts: parts.filter { $0 <= last }, of: service, version: version)
+        return PartsDigest(last: last, value: value, isLarge: isLarge)
+    }
+
     func piece(of journal: ChangeJournal, from cursor: inout StreamCursor, bytes: Int) throws(TransactionRefusal)
         -> [UInt8]
     {

@@ -197,6 +197,7 @@ package enum ClusterFile {
         read.onDivergence = try file.choice("onDivergence", default: read.onDivergence)
         read.readmission = try file.choice("readmit", default: read.readmission)
         read.acceptsLossyRestore = file.bool("acceptsLossyRestore") ?? read.acceptsLossyRestore
+        read.acceptsReplayThroughSlot = file.int("acceptsReplayThroughSlot")
         read.skipsLostCommands = file.bool("skipsLostCommands") ?? read.skipsLostCommands
         read.strictReplies = file.bool("strictReplies") ?? read.strictReplies
         read.maximumReplyBytes = file.int("maximumReplyBytes") ?? read.maximumReplyBytes

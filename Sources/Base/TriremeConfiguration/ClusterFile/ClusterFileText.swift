@@ -8,6 +8,9 @@ package enum ClusterFileText {
             all.append(.init(name: "pinnedCPUs", value: .array(([reactor] + execution).map(JSON.integer))))
         }
         if configuration.acceptsLossyRestore { all.append(.init(name: "acceptsLossyRestore", value: .bool(true))) }
+        if let slot = configuration.acceptsReplayThroughSlot {
+            all.append(.init(name: "acceptsReplayThroughSlot", value: .integer(slot)))
+        }
         if configuration.skipsLostCommands { all.append(.init(name: "skipsLostCommands", value: .bool(true))) }
         return .object(all)
     }
@@ -120,7 +123,7 @@ package enum ClusterFileText {
         if configuration.readmission != .automatic {
             all.append(.init(name: "readmit", value: .string(configuration.readmission.rawValue)))
         }
-        if configuration.onDivergence != .alarm {
+        if configuration.onDivergence != .refuse {
             all.append(.init(name: "onDivergence", value: .string(configuration.onDivergence.rawValue)))
         }
         if configuration.allowSingleCopy { all.append(.init(name: "allowSingleCopy", value: .bool(true))) }

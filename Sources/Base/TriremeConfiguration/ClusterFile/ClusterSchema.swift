@@ -99,6 +99,7 @@ enum ClusterSchema {
         ("readmit", .string, false),
         ("onDivergence", .string, false),
         ("acceptsLossyRestore", .boolean, false),
+        ("acceptsReplayThroughSlot", .integer, false),
         ("skipsLostCommands", .boolean, false),
         ("strictReplies", .boolean, false),
         ("maximumReplyBytes", .integer, false),

@@ -28,6 +28,7 @@ struct ChunkSize {
         case .refused(.noMemory, _) where tried > most: (mayGrow, count) = (false, most)
         case .refused(.tooLarge, _) where tried > 1, .refused(.outrun, _) where tried > 1: count = (tried + 3) / 4
         case .refused: return false
+        case .differs: break
         case .moved(let bytes, _):
             count = max(1, min(most, isStreamed ? 2 * count : min(4 * tried, tried * Self.usualBytes / max(1, bytes))))
             if wouldGrow(at: bytes, ofRanges: tried), isIdle() { grow() }

@@ -16,6 +16,10 @@ public struct MoveProgress: Sendable, Equatable {
 
     /// Why the last attempt has failed, while the mover tries again.
     package var obstacle: String?
+    /// A copy has differed from its source, so all later ranges are frozen while they are copied.
+    package fileprivate(set) var hasMissedChanges: Bool = false
+    package static let missedChanges: String =
+        "the service has changed a part without calling noteChange, so the ranges take no commands while they are copied again: note every change"
     /// They are too large, and stay where they are.
     package fileprivate(set) var stuck: KeyRanges = KeyRanges([])
 
@@ -104,7 +108,9 @@ package struct Mover: Sendable {
                 let chunk = KeyRanges(
                     spans: Array(KeyRanges(own.prefix(size.count)).spans.prefix(RangeMove.rangesMaximum)))
                 let request = RangeMove.Request(id: .random(), source: owner, target: target, ranges: chunk)
-                let streaming = StreamCopy.Terms(isLean: size.isLean, pace: pace, shards: watch) { [progress] in
+                let streaming = StreamCopy.Terms(
+                    isLean: size.isLean, freezesFirst: progress.hasMissedChanges, pace: pace, shards: watch
+                ) { [progress] in
                     var present = progress
                     (present.copiedBytes, present.obstacle) = ($0, $1)
                     tell?(present)
@@ -114,6 +120,10 @@ package struct Mover: Sendable {
                 let isAvoided = size.note(result, ofRanges: chunk.count, isIdle: watch.areIdle())
                 switch result {
                 case .refused where isAvoided, .needsPlainStream: movedAt = Tasks.now
+                case .differs:
+                    (progress.hasMissedChanges, progress.obstacle, movedAt) = (
+                        true, MoveProgress.missedChanges, Tasks.now
+                    )
                 case .moved(let bytes, let frozen):
                     progress.note(ranges: chunk.count, bytes: bytes, frozen: frozen)
                     (movedAt, longAttempts) = (Tasks.now, 0)

@@ -4,6 +4,8 @@ import TriremeConfiguration
 struct StreamCopy {
     struct Terms: Sendable {
         let isLean: Bool
+        /// Whether the ranges are frozen for the whole copy, since the service does not note all its changes.
+        let freezesFirst: Bool
         let pace: MovePace
         let shards: IdleWatch
         /// Gets the bytes so far, and what the copy waits for.

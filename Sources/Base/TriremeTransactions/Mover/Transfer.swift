@@ -7,6 +7,8 @@ struct Transfer: Sendable {
         case refused(TransactionRefusal, shard: Int)
         /// The sessions may be too large for a lean stream.
         case needsPlainStream
+        /// The stream has missed a change, so the next one has to freeze the ranges before it copies them.
+        case differs
     }
     static var stepTimeout: Duration { .seconds(5) }
     static var piecesInFlight: Int { 32 }
@@ -61,7 +63,7 @@ struct Transfer: Sendable {
         guard case .streaming(let stream) = standing else { return .refused(standing.refusal, shard: request.source) }
         var ahead = StreamCopy(stream, through: rounds, terms)
         var refusal = try await ahead.prepareTarget()
-        do { if refusal == nil { refusal = try await ahead.catchUp(isFrozen: false) } } catch {
+        do { if refusal == nil, !terms.freezesFirst { refusal = try await ahead.catchUp(isFrozen: false) } } catch {
             guard stream.isLean, error.code == .replyDropped else { throw error }
             return .needsPlainStream
         }
@@ -85,6 +87,9 @@ struct Transfer: Sendable {
             switch try await rounds.send(named: step, to: request.source) {
             case .frozen(let move):
                 if let refusal = try await ahead?.catchUp(isFrozen: true) { return refusal }
+                if terms?.freezesFirst == false, try await CopyCheck(of: request, through: rounds).findsDifference() {
+                    return .differs
+                }
                 if let refusal = try await copy(move) { return refusal }
                 return try await handOver(move, after: ahead, frozenAt: begin)
             // The ranges take no new locks meanwhile.
@@ -95,7 +100,7 @@ struct Transfer: Sendable {
                 pausedAt = Tasks.now
             case let standing: return .refused(standing.refusal, shard: request.source)
             }
-            if let refusal = try await ahead?.catchUp(isFrozen: false) { return refusal }
+            if terms?.freezesFirst == false, let refusal = try await ahead?.catchUp(isFrozen: false) { return refusal }
         }
     }
 

@@ -62,6 +62,8 @@ package protocol InquiredContents {
     func bytes(of ranges: KeyRanges) -> Int
     /// Whether the service knows where the keys of these ranges are.
     func hasSurveyed(_ ranges: KeyRanges) -> Bool
+    /// `nil` where no change can miss the journal.
+    func digest(of page: PartsPage) -> PartsDigest?
     /// The present values of some changes and of some more of the ranges, with about so many bytes.
     func piece(of journal: ChangeJournal, from cursor: inout StreamCursor, bytes: Int) throws(TransactionRefusal)
         -> [UInt8]

@@ -116,6 +116,9 @@ package final class Participant: LockKeeper {
         case .streams: return TransactionCoding.streamReports.encode(moves.report(of: contents))
         case .nextPiece(let stream, let cursor, let bytes):
             return TransactionCoding.streamPieces.encode(moves.piece(of: stream, from: cursor, bytes: bytes, contents))
+        case .digest(let page):
+            guard page.ranges.isWellFormed, page.limit > 0 else { return [] }
+            return contents.digest(of: page).map(TransactionCoding.partsDigests.encode) ?? []
         case .sizes: return contents.sizes.map(TransactionCoding.sizes.encode) ?? []
         case .requestCount: return TransactionCoding.counts.encode(requestCount)
         case .leanStreams: return contents.hasLeanStreams ? ShardInquiry.yes : []

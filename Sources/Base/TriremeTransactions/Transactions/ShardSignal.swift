@@ -1,9 +1,11 @@
 // What a shard's state tells its host, so that nobody has to ask an idle shard. The thread that executes writes it.
 import Synchronization
+import TriremeConfiguration
 
 package final class ShardSignal: Sendable {
     private let work: Atomic<Bool> = Atomic(false)
     private let shown: Mutex<LockFigures> = Mutex(LockFigures())
+    private let places: Mutex<RangePlaces> = Mutex(RangePlaces())
     package let lateReplies: LateReplies = LateReplies()
     private let onRanges: @Sendable (RangeView) -> Void
 
@@ -19,5 +21,11 @@ package final class ShardSignal: Sendable {
         get { shown.withLock { $0 } }
         set { shown.withLock { $0 = newValue } }
     }
-    func tell(_ view: RangeView) { onRanges(view) }
+    /// Whether a range has ever left the shard, or was about to come to it.
+    package func hasSeenMove(of range: Int) -> Bool { places.withLock { $0[range] != nil } }
+
+    func tell(_ view: RangeView) {
+        places.withLock { $0 = view.places }
+        onRanges(view)
+    }
 }

@@ -32,6 +32,8 @@ package enum ShardInquiry: Sendable {
     case openVote(TransactionHeader.ID)
     /// Whether the shard has lean streams.
     case leanStreams
+    /// For a ``PartsDigest``. The answer is empty where the service notes its changes by itself.
+    case digest(PartsPage)
 
     package static let yes: [UInt8] = [1]
 }
@@ -70,6 +72,7 @@ package enum TransactionCoding {
     package static let rangeReports: Wire<RangeReport> = wire()
     package static let streamReports: Wire<StreamReport> = wire()
     package static let streamPieces: Wire<StreamPiece> = wire()
+    static let partsDigests: Wire<PartsDigest> = wire()
     package static let sizes: Wire<ShardSizes> = wire()
     static let counts: Wire<Int> = wire()
     static let openVotes: Wire<OpenVote> = wire()

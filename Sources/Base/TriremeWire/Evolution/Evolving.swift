@@ -1,6 +1,6 @@
 // What a type declares about its past (docs/coding/changes.md).
 
-/// A struct or an enum that has gained an optional field, or has renamed or dropped a field or a case.
+/// A struct or an enum that has gained a field, or has renamed or dropped a field or a case.
 ///
 /// ```swift
 /// enum Command: Evolving {
@@ -17,14 +17,19 @@ public protocol Evolving {
 
 /// One change to an ``Evolving`` type. It names a stored property, a case, or a label in a case, such as `book.memo`.
 public struct TypeEdit: Sendable {
-    enum Kind { case added, renamed, retired }
+    enum Kind { case added, addedAsZero, renamed, retired }
 
     let kind: Kind
     let name: String
     var formerName: String = ""
 
-    /// An optional field is new. A value in which it is `nil` keeps its former bytes.
+    /// An optional field of a case is new. A value in which it is `nil` keeps its former bytes.
     public static func added(_ name: String) -> TypeEdit { TypeEdit(kind: .added, name: name) }
+
+    /// A property of a struct is new, and all earlier values get `nil`, 0 or an empty collection there.
+    ///
+    /// Trireme cannot read the initial value in `var limit = 100`, so this says that zero is right. Outside the state, the property must be optional.
+    public static func addedAsZero(_ name: String) -> TypeEdit { TypeEdit(kind: .addedAsZero, name: name) }
 
     /// A field or a case has another name in the source. Bytes, snapshots, digests and schemas keep the first one.
     public static func renamed(_ name: String, from firstName: String) -> TypeEdit {
@@ -54,13 +59,15 @@ struct MemberEdits {
                 guard isEnum, let member, RuntimeType(member.type).kind == .tuple else {
                     throw refusal("which is no label in one of its cases; declare a struct's fields in that struct")
                 }
-            } else if edit.kind == .added, isEnum {
+            } else if [.added, .addedAsZero].contains(edit.kind), isEnum {
                 throw refusal("but a new case needs no declaration; remove it, or name a field as case.label")
             } else if edit.kind == .retired {
                 guard isEnum || member == nil else { throw refusal("a field that it still has; remove one of the two") }
             } else if let member {
                 guard edit.kind != .added || RuntimeType(member.type).kind == .optional else {
-                    throw refusal("which is not optional; make it optional, or add a new case instead")
+                    throw refusal(
+                        "which is not optional; make it optional, or declare it as .addedAsZero in a type that only the state has"
+                    )
                 }
             } else {
                 throw refusal("which it does not have; write the name as the source has it today")
@@ -80,7 +87,12 @@ struct MemberEdits {
     func storedName(of name: String) -> String {
         edits.first { $0.kind == .renamed && $0.name == name }?.formerName ?? name
     }
-    func isAdded(_ name: String) -> Bool { edits.contains { $0.kind == .added && $0.name == name } }
+    /// Whether it takes no bytes on the wire while it is `nil`.
+    func isAdded(_ member: RuntimeType.Member) -> Bool {
+        RuntimeType(member.type).kind == .optional
+            && edits.contains { [.added, .addedAsZero].contains($0.kind) && $0.name == member.name }
+    }
+    var zeroFields: [String] { edits.filter { $0.kind == .addedAsZero }.map { storedName(of: $0.name) } }
     var retired: [String] {
         edits.filter { $0.kind == .retired && !$0.name.contains(".") }.map { storedName(of: $0.name) }.sorted()
     }

@@ -19,7 +19,7 @@ package struct MeaningChange {
     package let path: String
     /// With the remedy.
     package let sentence: String
-    /// Whether a cluster refuses it. The other kinds may be harmless.
+    /// Whether no declaration excuses it. The other kinds may be harmless.
     package var isCertain: Bool { [.swapped, .date, .widenedKey].contains(kind) }
 
     /// - Parameter isState: whether fields count by their names, and not by their places.
@@ -151,7 +151,7 @@ private struct Retyping {
 }
 
 extension LayoutWalk {
-    fileprivate mutating func addCommonMembers(of ownType: Int, _ otherType: Int, at path: String) {
+    mutating func addCommonMembers(of ownType: Int, _ otherType: Int, at path: String) {
         for member in own.nodes[ownType].members {
             if let former = other.nodes[otherType][member.name] {
                 add(Int(member.type), Int(former.type), at: member.name.isEmpty ? path : "\(path).\(member.name)")

@@ -36,25 +36,4 @@ extension TypeLayout {
         }
         return nil
     }
-
-    /// Names a field that only the earlier state has, and that this one does not declare as retired. Types cannot tell that it is zero.
-    package func undeclaredLoss(from earlier: TypeLayout, name: String) -> String? {
-        var walk = LayoutWalk(own: self, other: earlier, name: name)
-        while let (path, ownType, otherType) = walk.next() {
-            let (node, kind) = (nodes[ownType], kind(of: ownType))
-            guard kind == .structure || kind == .enumeration else {
-                walk.addElements(of: ownType, otherType, at: path)
-                continue
-            }
-            for old in earlier.nodes[otherType].members {
-                if let member = node[old.name] {
-                    walk.add(Int(member.type), Int(old.type), at: "\(path).\(old.name)")
-                } else if kind == .structure, !node.retired.contains(old.name) {
-                    return
-                        "\(path).\(old.name) is gone: keep it at zero under a new version first, and declare it as .retired when you remove it"
-                }
-            }
-        }
-        return nil
-    }
 }

@@ -77,7 +77,7 @@ package struct TypeDifference: Sendable {
             guard match.isAdded != leaf.isAdded else { continue }
             return leaf.isAdded
                 ? "\(path)\(leaf.path) is declared as added, and was always there: remove it from the type's edits"
-                : "\(path)\(leaf.path) was added later, and is not declared so: keep .added in the type's edits"
+                : "\(path)\(leaf.path) was added later, and is not declared so: keep .added or .addedAsZero in the type's edits"
         }
         let (now, before) = (own.filter { !$0.isAdded }, other.filter { !$0.isAdded })
         func stranger(in leaves: [TypeLayout.Leaf], to others: [TypeLayout.Leaf]) -> TypeLayout.Leaf {
@@ -90,7 +90,7 @@ package struct TypeDifference: Sendable {
         let new = stranger(in: now, to: before)
         let first = layout.kind(of: new.type) == .optional ? "" : "make it optional and "
         return
-            "the field \(path)\(new.path) is new: \(first)declare it as .added in the edits of its Evolving type, or add a new case instead"
+            "the field \(path)\(new.path) is new: \(first)declare it in the edits of its Evolving type, as .added in a case or .addedAsZero in a struct, or add a new case instead"
     }
 
     private mutating func compareAdditions(

@@ -70,6 +70,8 @@ package struct TypeLayout: Equatable, Sendable {
 
     package let nodes: [Node]
     package let root: Int
+    /// By node: the fields that are declared as ``TypeEdit/addedAsZero(_:)``. Each program judges itself by them, so no cluster stores them.
+    package var zeroFields: [Int: [String]] = [:]
 
     /// Returns `nil` if the nodes describe no type.
     package init?(_ nodes: [Node], root: Int = 0) {
@@ -108,16 +110,21 @@ package struct TypeLayout: Equatable, Sendable {
             }
         }
         (self.nodes, root) = (nodes, 0)
+        for (index, plan) in plans.enumerated() where !plan.resolved.pointee.zeroFields.isEmpty {
+            zeroFields[index] = plan.resolved.pointee.zeroFields
+        }
     }
 
-    private init(checked nodes: [Node], root: Int) { (self.nodes, self.root) = (nodes, root) }
+    private init(checked nodes: [Node], root: Int, zeroFields: [Int: [String]] = [:]) {
+        (self.nodes, self.root, self.zeroFields) = (nodes, root, zeroFields)
+    }
 
     /// The type of one of the root's members.
     package subscript(member: Int) -> TypeLayout {
         part(Int(nodes[root].members[member].type))
     }
 
-    func part(_ type: Int) -> TypeLayout { TypeLayout(checked: nodes, root: type) }
+    func part(_ type: Int) -> TypeLayout { TypeLayout(checked: nodes, root: type, zeroFields: zeroFields) }
 
     /// Only a type with a namesake has a qualified name, so two layouts may name one type in two ways.
     func withoutQualifiers(thatLackIn other: TypeLayout) -> TypeLayout {

@@ -73,6 +73,7 @@ struct Plan {
     /// As they are stored, which a rename does not change.
     var names: [String] = []
     var retired: [String] = []
+    var zeroFields: [String] = []
     var leaves: [Leaf] = []
 
     init(_ type: Any.Type) {

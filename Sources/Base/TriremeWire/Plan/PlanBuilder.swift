@@ -88,7 +88,7 @@ struct PlanBuilder {
             plan.pointee.kind = plan.pointee.type.kind == .enumeration ? .enumeration : .structure
             let all = try self.members(of: task)
             let edits = try MemberEdits(declared, of: all, isEnum: plan.pointee.kind == .enumeration, path: task.path)
-            plan.pointee.retired = edits.retired
+            (plan.pointee.retired, plan.pointee.zeroFields) = (edits.retired, edits.zeroFields)
             for member in all {
                 let path = "\(task.path).\(member.name)"
                 guard !member.isWeak else {
@@ -102,7 +102,7 @@ struct PlanBuilder {
                 members.append(
                     Plan.Member(
                         plan: inner, offset: member.offset, key: Digester.key(of: name),
-                        code: caseCode(name), isIndirect: member.isIndirect, isAdded: edits.isAdded(member.name)))
+                        code: caseCode(name), isIndirect: member.isIndirect, isAdded: edits.isAdded(member)))
             }
         }
         plan.pointee.members = immortal(members)

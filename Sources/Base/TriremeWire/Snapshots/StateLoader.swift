@@ -4,17 +4,29 @@ import TriremeStateMachine
 
 /// It reads one value.
 package final class StateLoader<Value> {
+    package enum Origin: Equatable {
+        /// The cluster has judged each change of the types when it came.
+        case own
+        /// A new field needs its declaration, unless its path is accepted.
+        case backup(accepting: Set<String>)
+        /// The value of a retired field may be lost.
+        case lossyBackup
+    }
+
     private let plan: PlanPointer
     private let memory: UnsafeMutablePointer<Value> = .allocate(capacity: 1)
     /// `nil` until the schema has come.
     private var source: StoredBytes?
     private var partial: PartialValue?
 
-    private let dropsRetired: () -> Bool
+    private let needed: [String]
+    private let origin: () -> Origin
 
-    /// - Parameter dropsRetired: whether the value of a retired field may be lost. It is asked once the value begins.
-    package init(_ wire: Wire<Value>, dropsRetired: @escaping () -> Bool = { false }) {
-        (plan, self.dropsRetired) = (wire.plan, dropsRetired)
+    /// - Parameters:
+    ///   - needed: see ``Wire/fieldsThatNeedValues(in:)``.
+    ///   - origin: is asked once the value begins.
+    package init(_ wire: Wire<Value>, needed: [String] = [], origin: @escaping () -> Origin = { .own }) {
+        (plan, self.needed, self.origin) = (wire.plan, needed, origin)
     }
     deinit {
         partial = nil
@@ -71,7 +83,20 @@ package final class StateLoader<Value> {
         }
         let matches = try SchemaMatch.all(
             stored: stored, current: current, root: "\(Value.self)",
-            droppable: dropsRetired() ? Schema.describe(plan).plans.map(\.pointee.retired) : nil)
+            droppable: origin() == .lossyBackup ? Schema.describe(plan).plans.map(\.pointee.retired) : nil)
+        if let name = needed.first(where: { name in !stored.nodes[0].members.contains { $0.name == name } }) {
+            throw WireError(
+                "the snapshot lacks \(Value.self).\(name), which would get zero instead of its initial value; begin a new field with zero, and set "
+                    + "it by a command or a migration, or declare it as .addedAsZero if zero is right")
+        }
+        // A Byzantine cluster's backup has no schema but this one.
+        if case .backup(let accepted) = origin() {
+            let changes: [FieldChange] = FieldChange.all(
+                in: TypeLayout(of: plan), after: try TypeLayout(stored: storedBytes), name: "State", isState: true)
+            if let change = changes.first(where: { $0.kind == .unconfirmedZero && !accepted.contains($0.path) }) {
+                throw WireError(change.sentence)
+            }
+        }
         return StoredBytes(
             count: Int(clamping: try reader.read(UInt64.self)), matches: matches,
             migrates: wire.encode(nodes) != storedBytes)

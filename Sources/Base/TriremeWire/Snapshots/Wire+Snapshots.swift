@@ -68,6 +68,19 @@ extension Wire {
         return value
     }
 
+    /// The fields for which zero cannot stand in: they have another value in `initial`, and are not declared as added with zero.
+    package func fieldsThatNeedValues(in initial: Value) -> [String] {
+        guard plan.pointee.kind == .structure else { return [] }
+        return withUnsafePointer(to: initial) { value in
+            zip(plan.pointee.names, plan.pointee.members).compactMap { name, field in
+                var digester: Digester = Digester(levels: Nesting.limit)
+                let isZero: Bool =
+                    digester.digestAll(UnsafeRawPointer(value) + field.offset, field.plan) == Digester.term(0, at: 0)
+                return isZero || plan.pointee.zeroFields.contains(name) ? nil : name
+            }
+        }
+    }
+
     // MARK: Large states
 
     /// Takes about as long as encoding so many bytes.

@@ -44,29 +44,36 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
     private var hasGreeted: Bool = false
     private(set) var tallies: [LaneTally]
 
-    init(_ service: Service, wires: ServiceWires<Service>, _ shared: MemberShare) {
+    init(_ service: Service, wires: ServiceWires<Service>, _ shared: MemberShare) throws(TriremeError) {
         (self.shared, own) = (shared, OwnBatches(shared.inbox))
         tallies = Array(repeating: LaneTally(), count: shared.setup.terms.members)
         machine = ServiceMachine(service, wires: wires)
+        if let fault = follower?.hookFault { throw TriremeError(.stateMachine, fault) }
     }
 
+    private var follower: (any SchemaFollower)? { machine.schemaLink as? any SchemaFollower }
     private var timerAt: UInt64 { max(machine.nextTimer ?? .max, promptAt) }
     var idleTime: UInt64 {
         let wallClock = trm_realtime_nanoseconds() / 1_000
         return max(timerAt, wallClock) - wallClock
     }
 
-    /// Slots and time go on from a backup, so positions still rise. Its state is written again, with this program's types.
+    /// Slots and time go on from a backup. Its state is written again, with this program's types.
     func founding(from backup: ByzantineBackup?, _ signer: Signer) throws(TriremeError) -> Snapshot {
         if let backup {
-            (machine.schemaLink as? any SchemaFollower)?.terms.dropsRetired =
-                shared.setup.configuration.acceptsLossyRestore
+            follower?.terms.isBackup = true
+            follower?.terms.acceptsLossyRestore = shared.setup.configuration.acceptsLossyRestore
+            defer { follower?.terms.isBackup = false }
             let blocks = try backup.blocks(for: shared.setup.settings.sharedTypes)
             try load(backup.snapshot)
             for held in blocks {
                 try begin(held.block)
                 for batch in held.batches { apply(batch.signed, isAwaited: false) { _, _ in } }
             }
+            // The first block would migrate too, but only a backup's migrations have to prove that they still exist.
+            var migrated: Block = block
+            migrated.version = max(block.version, shared.setup.settings.versions.lowerBound)
+            try begin(migrated)
         }
         return Snapshot(founding: try snapshot(), slot: block.slot, time: block.time, version: block.version, signer)
     }
@@ -150,6 +157,7 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
         try check(version: block.version, of: block.slot, from: shared.setup.settings.versions.lowerBound)
         for version in stride(from: former + 1, through: block.version, by: 1) {
             machine.migrateState(toVersion: Int(version))
+            if let fault = follower?.migrationFault { throw TriremeError(.stateMachine, fault) }
         }
         index = 0
     }

@@ -10,6 +10,16 @@ public struct SnapshotName: Hashable, Sendable {
         self.generation = generation
         self.slot = slot
     }
+    /// For the first snapshot of a restored cluster. Its slot lies beyond the backup's, and the generation keeps that one.
+    public init(restoring backup: SnapshotName, as slot: UInt64) {
+        self.init(
+            origin: ReplicaID(0), generation: Generation(rawValue: Self.restoredMark | backup.contentSlot), slot: slot)
+    }
+    private static var restoredMark: UInt64 { 1 << 63 }
+    /// The slot after which the state was written.
+    public var contentSlot: UInt64 {
+        generation.rawValue & Self.restoredMark == 0 ? slot : generation.rawValue & ~Self.restoredMark
+    }
     /// A word that stands for the name in the frames that carry its bytes.
     public var tag: UInt64 {
         var h = (generation.rawValue ^ slot &* 0x9E37_79B9_7F4A_7C15) &+ UInt64(origin.rawValue)

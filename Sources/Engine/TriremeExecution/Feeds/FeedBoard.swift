@@ -89,6 +89,8 @@ package final class FeedBoard: Sendable {
         guard isRefusing == refusalChanges.load(ordering: .relaxed).isMultiple(of: 2) else { return }
         refusalChanges.add(1, ordering: .releasing)
     }
+    /// Set before the first reader exists, and cleared for good.
+    func post(isWithheld: Bool) { (events.isWithheld, commands.isWithheld) = (isWithheld, isWithheld) }
     func post(_ facts: FeedFacts) {
         posted.exchange(.passRetained(Posted(facts)), ordering: .acquiringAndReleasing)?.release()
     }

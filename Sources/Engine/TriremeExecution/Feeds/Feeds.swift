@@ -38,8 +38,8 @@ final class Feeds {
     @exclusivity(unchecked) private var emitted: UInt64 = 0
     /// The sum of the hashes of all events since the last restore, each with its place. Members compare it.
     @exclusivity(unchecked) var eventSum: UInt64 = 0
-    /// Whether the replica refuses its clients, and whether it has done so with these journals.
-    private var isOutvoted = false
+    private var trust: StateTrust = .sound
+    /// Whether a majority has outvoted the state that has filled these journals.
     private(set) var hasSuspectEntries = false
     /// The entries were removed for a snapshot that has not come yet.
     private var isDistrusted: Bool = false
@@ -247,14 +247,16 @@ final class Feeds {
         if forEvents || forCommands { wake() }
     }
     /// The verdict ends when a resync begins, and the journals are replaced later. Consumers are refused until then ◆.
-    func tell(isRefusing: Bool) {
-        isOutvoted = isRefusing
-        if isRefusing {
+    func tell(_ trust: StateTrust) {
+        self.trust = trust
+        if trust == .outvoted {
             hasSuspectEntries = true
             keeper?.forgetOrders()
         }
-        board.post(isRefusing: hasSuspectEntries)
+        board.post(isWithheld: trust == .unproven)
+        board.post(isRefusing: hasSuspectEntries || trust == .doubted)
         for journal in [events, commands] { journal.publish() }
+        wake()
     }
     /// Frees the memory and the files that nobody needs any more.
     func tidy() {
@@ -280,6 +282,6 @@ final class Feeds {
         events.restart(after: eventsAfter, isTrusted: isTrusted)
         commands.restart(after: commandsAfter, isTrusted: isTrusted)
         (hasSuspectEntries, isDistrusted) = (false, false)
-        board.post(isRefusing: isOutvoted)
+        board.post(isRefusing: trust >= .doubted)
     }
 }

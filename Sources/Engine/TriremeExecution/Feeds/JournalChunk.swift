@@ -71,6 +71,12 @@ final class JournalChunks: @unchecked Sendable {
     static var bytesMaximum: Int { 256 << 10 }
 
     private let first = Atomic<Unmanaged<JournalChunk>?>(nil)
+    private let withheld: Atomic<Bool> = Atomic(false)
+    /// Whether readers wait, since the entries come from a replay that has not proved itself yet.
+    var isWithheld: Bool {
+        get { withheld.load(ordering: .acquiring) }
+        set { withheld.store(newValue, ordering: .releasing) }
+    }
     // The writer's own.
     private var all: [JournalChunk] = []
     /// Dropped, and perhaps still pinned.

@@ -11,8 +11,10 @@ package final class JournalReader {
         case trimmed(oldest: FeedPlace)
         /// The setting is 0, and there is no hold.
         case keepsNothing
-        /// The next entries are on their way from a file, or from another member.
+        /// The next entries are on their way from a file or from another member.
         case loading
+        /// The entries come from a replay that has not proved itself, and perhaps never will.
+        case withheld
         /// A file cannot be read, for this reason; `nil` where the replica has ended.
         case unreadable(String?)
     }
@@ -39,7 +41,9 @@ package final class JournalReader {
     deinit { chunk?.unpin() }
 
     /// Whether ``next()`` may find something, after it has said `atEnd` or `loading`.
-    package var hasNews: Bool { chunk.map { $0.isSealed || $0.filled > offset } ?? (files?.isLoading != true) }
+    package var hasNews: Bool {
+        chunk.map { $0.isSealed || $0.filled > offset } ?? (!chunks.isWithheld && files?.isLoading != true)
+    }
 
     package func next() -> Step {
         while true {
@@ -71,6 +75,7 @@ package final class JournalReader {
 
     /// Without a chunk: reads from a block, or enters the chunk or block that follows ``place``, and returns `nil`.
     private func seek() -> Step? {
+        guard !chunks.isWithheld else { return .withheld }
         if let step = files?.next(after: &place) { return step }
         guard let oldest = chunks.pinOldest() else { return .keepsNothing }
         let after = oldest.after

@@ -6,12 +6,19 @@ package final class SchemaBoard: Sendable {
     package let types: ServiceTypes
     package let check: CommandCheck = CommandCheck()
     private let inForce: Mutex<SchemaEdition?> = Mutex(nil)
+    private let keys: Mutex<KeyOwner?> = Mutex(nil)
     private let unchecked: Atomic<Int> = Atomic(0)
 
     package init(_ types: ServiceTypes) { self.types = types }
 
     /// The newest one that this replica knows of, also while it replays older ones.
     package var edition: SchemaEdition? { inForce.withLock { $0 } }
+
+    /// The host of a shard sets it before any client can reach the replica.
+    package var owner: KeyOwner? {
+        get { keys.withLock { $0 } }
+        set { keys.withLock { $0 = newValue } }
+    }
 
     func post(_ edition: SchemaEdition) {
         inForce.withLock { $0 = edition }

@@ -13,7 +13,7 @@ package struct SchemaMemory: Equatable, Sendable {
     /// Why a program cannot start with this memory, and the remedy.
     package func misfit(of state: StateMachines) -> String? {
         guard let own = state.types?.schema else { return SchemaWarden.untyped }
-        return latest.schema.flatMap { own.misfit(in: $0, version: latest.version, isLatest: true) }
+        return latest.schema.flatMap { own.refusal(ofUpgradeFrom: $0, version: latest.version) }
             ?? ReplayLimits.misfit(oldestVersion: state.oldestVersion, inForce: latest.version)
     }
 }

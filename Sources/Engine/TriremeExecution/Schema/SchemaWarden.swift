@@ -190,10 +190,9 @@ final class SchemaWarden: SchemaKeeper {
             }
         }
         var reason: String? = Self.untyped
-        let isLatest = hasCaughtUp && !isInherited
         if let own = board?.types.schema {
             reason =
-                edition.schema.map { own.misfit(in: $0, version: edition.version, isLatest: isLatest) }
+                edition.schema.map { misfit(of: own, in: $0, version: edition.version) }
                 ?? "this release cannot read that schema: start the newer release here"
         }
         if reason == nil, beginsOtherwise(than: edition), !mayBeginOtherwise {
@@ -203,9 +202,17 @@ final class SchemaWarden: SchemaKeeper {
         return reason.map { "the service does not fit the cluster's schema, since \($0)" }
     }
 
+    /// An edition that a member meets on its way to the latest one only has to decode.
+    private func misfit(of own: ServiceSchema, in inForce: ServiceSchema, version: Int) -> String? {
+        guard !hasCaughtUp || isInherited else { return own.refusal(ofUpgradeFrom: inForce, version: version) }
+        let keepsMeaning: Bool = isInherited && !settings.acceptsLossyRestore
+        return own.misfit(in: inForce, version: version, isLatest: false)
+            ?? (keepsMeaning ? SchemaChange(to: own, from: inForce, in: .restore).refusal : nil)
+    }
+
     private func fitsAsLatest(_ edition: SchemaEdition) -> Bool {
         edition.version >= limits.oldestVersion
-            && edition.schema.flatMap { board?.types.schema.misfit(in: $0, version: edition.version, isLatest: true) }
+            && edition.schema.flatMap { board?.types.schema.refusal(ofUpgradeFrom: $0, version: edition.version) }
                 == nil
     }
 
@@ -270,7 +277,7 @@ final class SchemaWarden: SchemaKeeper {
         (table, hasRestored, obstacle, limits.lacksStart) = (restored, true, nil, false)
         isInherited = table.isInherited(by: settings.cluster)
         needsOwnEdition = isInherited && table.edition.map(fitsAsLatest) == false
-        for follower in followers { follower.terms.dropsRetired = isInherited && settings.acceptsLossyRestore }
+        for follower in followers { follower.terms.isBackup = isInherited }
         foreignRepliesThrough =
             board.map {
                 ReplyOrigin.foreignThrough(for: $0.types.schema, in: table, slot: slot, namesWriter: hasHistoryLevel)

@@ -125,7 +125,7 @@ public enum Alarm: Hashable, Sendable {
                         ? ""
                         : report.ids.count == 2
                             ? "; decide whose is right, and \(.run) \(.resyncFrom) at the other one"
-                            : "; trireme status there says whether it is outvoted")
+                            : "; trireme status there says whether it is outvoted. If no majority agrees, decide whose is right, and \(.run) \(.resyncFrom) at the others")
             }
             let cause =
                 state.lastEqualSlot > 0
@@ -133,7 +133,9 @@ public enum Alarm: Hashable, Sendable {
                 : "If you have just restored a backup at this member and not at the others, restore all of them. That discards what was written since, so back up the others first. Otherwise: "
             return
                 "state: this replica's state differs from the majority's (\(slots)). \(cause)Look for a state machine that is not deterministic, or bad "
-                + "memory; then \(.resync) fetches the majority's state"
+                + "memory. "
+                + (report.isRepairing
+                    ? "It fetches the majority's state by itself" : "Then \(.resync) fetches the majority's state")
         }
     }
 

@@ -115,6 +115,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             }
             let cell = batches.store.cell(execution.cursor.lane, execution.cursor.generation, execution.cursor.next)
             application.skipLost(in: execution.cursor.slot, lane: execution.cursor.lane)
+            states.waiveProof()
             loss.skippedBatches += 1
             loss.skippedCommands += UInt64(cell?.pointee.batch.count ?? 0)
             execution.cursor.next += 1

@@ -66,6 +66,11 @@ package struct DigestSchedule {
         return true
     }
 
+    /// The replica ends between two slots. Returns whether the digest of this one is worth the wait.
+    package func wantsLast(slot: UInt64) -> Bool {
+        digested != slot && (costs.1 == 0 ? costs.0 : min(costs.0, costs.1)) < Self.idleNanoseconds
+    }
+
     /// Execution is between two slots. Returns whether the digest of this one is computed, although it is no checkpoint.
     package mutating func takeExtra(slot: UInt64, now: UInt64) -> Bool {
         if idle.slot != slot { idle = (slot, now) }

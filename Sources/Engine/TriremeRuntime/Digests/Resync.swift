@@ -1,4 +1,4 @@
-// The operator's word that this replica takes another member's state in the place of its own (PROTOCOL §5, comparing states).
+// This replica takes another member's state in the place of its own (PROTOCOL §5, comparing states).
 import TriremeCore
 
 public struct Resync {
@@ -28,6 +28,9 @@ public struct Resync {
         longestStall = Self.stallNanoseconds + stateBytes * Self.nanosecondsPerByte
         core.note(.rejectsState(true))
     }
+
+    /// The replica has just replaced its state by itself, so the operator's resync has nothing left to do.
+    mutating func countAsDone() { counts.done += 1 }
 
     /// Returns a line for the log when it ends.
     ///

@@ -1,5 +1,6 @@
 // Which members' states differ from this replica's, and whether a majority outvotes it (PROTOCOL §5, comparing states). Pure.
 import TriremeCore
+import TriremeStorage
 
 /// What comparing two states has shown.
 public struct Comparison: Equatable, Sendable {
@@ -26,6 +27,8 @@ package struct StateComparison {
         var restoredSlot: UInt64?
         /// The last slot at which any of its incarnations differed; 0 once it is equal there or later. A replay is equal before that.
         var disputedSlot: UInt64 = 0
+        /// The first slot at which it differed in that dispute, from this replica's present state.
+        var doubtedSlot: UInt64 = 0
         var events: EventComparison = EventComparison()
         var history = DigestHistory()
         var comparison = Comparison()
@@ -33,11 +36,12 @@ package struct StateComparison {
 
         mutating func note(isEqual: Bool, at slot: UInt64) {
             if isEqual, slot > lastUnequalSlot { comparison.firstUnequalSlot = 0 }
-            if isEqual, slot >= disputedSlot { disputedSlot = 0 }
+            if isEqual, slot >= disputedSlot { (disputedSlot, doubtedSlot) = (0, 0) }
             guard slot > comparison.lastEqualSlot else { return }
             if !isEqual {
                 comparison.firstUnequalSlot = min(slot, comparison.differs ? comparison.firstUnequalSlot : slot)
                 (lastUnequalSlot, disputedSlot) = (max(lastUnequalSlot, slot), max(disputedSlot, slot))
+                if doubtedSlot == 0 { doubtedSlot = slot }
             } else if !comparison.differs || slot < comparison.firstUnequalSlot {
                 comparison.lastEqualSlot = slot
             }
@@ -53,6 +57,10 @@ package struct StateComparison {
     package private(set) var verdict = Comparison()
     /// The members that have outvoted this replica in this incarnation.
     package private(set) var majority = MemberSet()
+    /// The last slot at which a majority has agreed with this replica. Copies do not count, since they may repeat either side ◆.
+    private(set) var provenSlot: UInt64 = 0
+    /// The end of a replay that the operator has accepted. The members replay from different snapshots, so each may have another state ◆.
+    private var uncheckedSlot: UInt64 = 0
 
     /// - Parameter divergedSlot: where an earlier incarnation was outvoted; 0: none was. Its verdict holds until a majority agrees with this one.
     package init(
@@ -67,6 +75,14 @@ package struct StateComparison {
         verdict.firstUnequalSlot = divergedSlot
     }
 
+    /// Goes on with the doubt of an earlier start, and doubts a replay that was accepted through this slot.
+    mutating func resume(_ doubt: StoredDoubt, acceptedSlot: UInt64?) {
+        if voters.count > 1 { uncheckedSlot = acceptedSlot ?? 0 }
+        for member in doubt.members.intersection(voters).members where member != me {
+            (members[member].disputedSlot, members[member].doubtedSlot) = (doubt.slot, doubt.slot)
+        }
+    }
+
     /// This replica's start has another generation than it began with.
     mutating func join(as generation: Generation) { members[me].start = generation }
 
@@ -79,6 +95,28 @@ package struct StateComparison {
     }
 
     var hasDispute: Bool { verdict.differs || members.contains { $0.disputedSlot > 0 || $0.isOutvoted } }
+    /// The members whose states have differed, where no majority has agreed with this replica since.
+    var doubt: StoredDoubt {
+        var (slot, others): (UInt64, MemberSet) = (0, MemberSet())
+        for member in members.indices where members[member].doubtedSlot > provenSlot && !members[member].isOutvoted {
+            slot = max(slot, members[member].doubtedSlot)
+            others.insert(ReplicaID(member))
+        }
+        return StoredDoubt(slot: slot, members: others)
+    }
+    package var doubtsState: Bool { provenSlot < uncheckedSlot || !doubt.members.isEmpty }
+    /// The same for the events.
+    package var doubtsEvents: Bool {
+        members.contains { other in
+            guard other.events.result.differs, !other.isOutvoted else { return false }
+            let agreeing: Int = voters.count { voter in
+                let events: Comparison = self.events(of: voter.index)
+                return voter.index == me
+                    || !events.differs && events.lastEqualSlot >= other.events.result.firstUnequalSlot
+            }
+            return agreeing <= voters.count / 2
+        }
+    }
     package func isDisputed(_ member: Int) -> Bool { member < members.count && members[member].disputedSlot > 0 }
     package func mayBeCopy(_ member: Int) -> Bool { member < members.count && members[member].isCopy }
     package func events(of member: Int) -> Comparison {
@@ -119,7 +157,7 @@ package struct StateComparison {
                 start: digests.start, restores: digests.restores,
                 // Below their cluster version members do not tell, and only this replica's memory knows.
                 isCopy: digests.origin?.isCopy ?? (members[member].isCopy || digests.restores > 0),
-                disputedSlot: members[member].disputedSlot)
+                disputedSlot: members[member].disputedSlot, doubtedSlot: members[member].doubtedSlot)
         }
         // The digests that came before its cluster version rose have no sums of events.
         if let origin = digests.origin, members[member].restoredSlot == nil {
@@ -139,11 +177,11 @@ package struct StateComparison {
             start: members[me].start, restores: members[me].restores + 1, isCopy: true, restoredSlot: slot)
         for member in members.indices {
             (members[member].comparison, members[member].lastUnequalSlot) = (Comparison(), 0)
-            members[member].events = EventComparison()
+            (members[member].events, members[member].doubtedSlot) = (EventComparison(), 0)
             // Without a majority, the snapshot may be the wrong side's.
             if verdict.differs { members[member].disputedSlot = 0 }
         }
-        (verdict, majority) = (Comparison(), MemberSet())
+        (verdict, majority, provenSlot, uncheckedSlot) = (Comparison(), MemberSet(), 0, 0)
     }
 
     private mutating func add(_ digest: SlotDigest, of member: Int, isCheckpoint: Bool) {
@@ -173,6 +211,7 @@ package struct StateComparison {
                 members[member].isCopy = false
             }
             if digests[first.index] == own.value {
+                if isProven { provenSlot = max(provenSlot, slot) }
                 if isProven || !verdict.differs { agree(at: slot) }
             } else if isProven {
                 lose(to: alike, at: slot)

@@ -1,4 +1,4 @@
-// Has the state machine compute digests at the right slots, and exchanges them with the other members (PROTOCOL §5, comparing states).
+// Has the state machine compute digests at the right slots, and compares them with the log's and with the other members' (PROTOCOL §5).
 import TriremeCore
 import TriremeStorage
 import TriremeTransport
@@ -16,22 +16,36 @@ package struct StateWatch {
     private var dueAt: UInt64 = 0
     /// What the superblock says, or will say.
     private var notedSlot: UInt64
+    private var notedDoubt: StoredDoubt
     private var isCopyNoted: Bool
+    /// Whether this start's snapshot, and so the feeds before it, are from after an earlier start was outvoted.
+    private let isSnapshotOutvoted: Bool
     /// The newest digest, for the counters.
     private(set) var latest: UInt64 = 0
     private var ofSnapshot: UInt64?
+    private var proof: ReplayProof
+    private var marker: StateMarker
+    /// Set where the replay has not proved itself.
+    private(set) var failure: EngineFailure?
+    private(set) var repair: SelfRepair?
+    private var (stateDoubt, eventDoubt): (Doubt, Doubt) = (Doubt(), Doubt())
 
-    /// `divergedSlot` and `origin` are as the superblock has them.
+    /// `divergedSlot`, `origin` and `doubt` are as the superblock has them.
     package init(
         _ application: any Application, settings: EngineSettings, members: MemberSet, divergedSlot: UInt64,
-        origin: Digests.Origin = .init()
+        origin: Digests.Origin = .init(), proof: ReplayProof = ReplayProof(), doubt: StoredDoubt = StoredDoubt()
     ) {
+        (self.proof, marker) = (proof, StateMarker(restoredSlot: origin.slot, proven: proof.lastMark))
+        repair = settings.refusesWhenDiverged ? settings.selfRepair : nil
         self.application = application
         self.settings = settings
-        (notedSlot, isCopyNoted) = (divergedSlot, origin.isCopy)
+        (notedSlot, notedDoubt, isCopyNoted) = (divergedSlot, doubt, origin.isCopy)
+        isSnapshotOutvoted = divergedSlot > 0 && origin.slot >= divergedSlot && !origin.isCopy
         comparison = StateComparison(
             members: members, me: settings.core.me, start: settings.generation,
             divergedSlot: divergedSlot, origin: origin)
+        comparison.resume(doubt, acceptedSlot: proof.acceptedSlot)
+        stateDoubt = Doubt(isFirm: comparison.doubtsState)
         pending.reserveCapacity(16)
     }
 
@@ -39,23 +53,39 @@ package struct StateWatch {
     mutating func join(as generation: Generation) { comparison.join(as: generation) }
 
     /// Whether this replica refuses clients ◆.
-    var isRefusing: Bool { settings.refusesWhenDiverged && comparison.verdict.differs }
+    var isRefusing: Bool {
+        settings.refusesWhenDiverged && (comparison.verdict.differs || stateDoubt.isFirm || repair?.isActive == true)
+    }
+    var refusesAsOutvoted: Bool { settings.refusesWhenDiverged && comparison.verdict.differs }
+    /// Whether the replay has yet to prove itself. Nothing of this state may leave the replica meanwhile, or reach a snapshot ◆.
+    var isProving: Bool { proof.lastSlot != nil }
+    /// Whether execution has to wait after this slot for the digest that ends the proof.
+    func awaitsProof(after slot: UInt64) -> Bool { slot >= proof.lastSlot ?? .max }
+    var trust: StateTrust {
+        if refusesAsOutvoted, isSnapshotOutvoted { return .outvoted }
+        // Otherwise the verdict of an earlier start is only a doubt, since the replay may have corrected the state and its events.
+        if isRefusing { return comparison.majority.isEmpty ? .doubted : .outvoted }
+        return isProving ? .unproven : settings.refusesWhenDiverged && eventDoubt.isFirm ? .doubted : .sound
+    }
 
     // MARK: Own digests
 
     /// - Parameter time: the order's, at the end of that slot.
     @inline(__always)
     mutating func endSlot(_ slot: UInt64, time: UInt64, now: UInt64) {
-        guard time >= schedule.nextSecondAt else { return }
         // Each slow digest keeps a copy of the state, and the schedule learns its cost only afterwards.
-        if schedule.takeCheckpoint(slot: slot, time: time, now: now, isBusy: application.isDigesting) {
+        if time >= schedule.nextSecondAt,
+            schedule.takeCheckpoint(slot: slot, time: time, now: now, isBusy: application.isDigesting)
+        {
             compute(slot, for: .checkpoint)
+        } else if slot == proof.lastSlot {
+            compute(slot, for: .extra)
         }
     }
     /// Execution is between two slots: computes the digest of the last one, unless that costs too much.
     mutating func refresh(slot: UInt64, now: UInt64) {
         collect()
-        if pending.isEmpty, schedule.takeExtra(slot: slot, now: now) { compute(slot, for: .extra) }
+        if pending.isEmpty, !isProving, schedule.takeExtra(slot: slot, now: now) { compute(slot, for: .extra) }
     }
     /// Just before the state machine begins a snapshot.
     mutating func beginSnapshot(slot: UInt64, versions: Versions) {
@@ -75,6 +105,26 @@ package struct StateWatch {
         schedule.restart(at: time)
         comparison.replaceOwnState(slot: slot)
         isCopyNoted = true
+        proof.waive(through: slot)
+        (marker, stateDoubt, eventDoubt) = (StateMarker(restoredSlot: slot, proven: proof.lastMark), Doubt(), Doubt())
+    }
+    /// Execution passes over lost commands, on the operator's word.
+    mutating func waiveProof() {
+        proof.waive(through: .max)
+        marker.void()
+    }
+    /// Before an orderly end: gives the log the mark of the last state.
+    ///
+    /// - Parameter slot: the last one that was executed, if the state machine is idle, and has exactly the state after it.
+    mutating func end<Device: StorageDevice & ~Copyable>(
+        slot: UInt64?, core: borrowing ReplicaCore, log: inout Log<Device>
+    ) {
+        guard log.device.isDurable, !settings.core.isWitness else { return }
+        collect()
+        if let slot, !isProving, pending.isEmpty, schedule.wantsLast(slot: slot) {
+            marker.add(marker.mark(of: application.digestNow(), slot: slot))
+        }
+        if application.failure == nil { marker.store(notedSlot: core.learner.noted, in: &log) }
     }
 
     @inline(never)
@@ -93,7 +143,15 @@ package struct StateWatch {
     private mutating func take(_ digest: TimedDigest, sessions: UInt64, of slot: UInt64, for purpose: Purpose) {
         schedule.note(cost: digest.nanoseconds, isCheckpoint: purpose == .checkpoint)
         latest = digest.value
-        if purpose == .snapshot { ofSnapshot = digest.value }
+        if purpose == .snapshot {
+            ofSnapshot = digest.value
+            marker.beginSnapshot(slot: slot, events: digest.events)
+        }
+        let mark: StateMark = marker.mark(of: digest, slot: slot)
+        do { try proof.check(mark) } catch { failure = error }
+        // A wrong replay must not outvote the members that still run the former program ◆.
+        guard !isProving else { return }
+        marker.add(mark)
         comparison.addOwn(
             SlotDigest(slot: slot, value: digest.value &+ sessions, events: digest.events),
             isCheckpoint: purpose == .checkpoint)
@@ -131,11 +189,23 @@ package struct StateWatch {
         }
         let interval = settings.core.timing.readingNanoseconds
         comparison.follow(voters: core.membership.stateVoters, among: core.membership.all)
-        guard now >= dueAt, interval > 0, !core.membership.isAlone, !settings.core.isWitness, core.recalling.isProven,
-            core.versions.level >= Versions.digestLevel
-        else { return }
+        guard !settings.core.isWitness else { return }
+        stateDoubt.review(exists: comparison.doubtsState, now: now, delay: 3 * interval)
+        eventDoubt.review(exists: comparison.doubtsEvents, now: now, delay: 3 * interval)
+        if case let doubt = stateDoubt.isFirm ? comparison.doubt : StoredDoubt(), doubt != notedDoubt,
+            log.device.isDurable
+        {
+            notedDoubt = doubt
+            log.note(doubt)
+        }
+        marker.follow(provenSlot: comparison.provenSlot, isDoubted: stateDoubt.isFirm)
+        defer { if log.device.isDurable { marker.store(notedSlot: core.learner.noted, in: &log) } }
+        guard now >= dueAt, interval > 0, core.recalling.isProven, core.versions.level >= Versions.digestLevel else {
+            return
+        }
         dueAt = now + interval
-        if let slot { refresh(slot: slot, now: now) }
+        if let slot, log.device.isDurable || !core.membership.isAlone { refresh(slot: slot, now: now) }
+        guard !core.membership.isAlone else { return }
         let digests = comparison.digests
         withUnsafeTemporaryAllocation(byteCount: Limits.controlBodyBytes, alignment: 16) { memory in
             var writer = WireWriter(memory, level: network.level)
@@ -145,6 +215,23 @@ package struct StateWatch {
     }
 
     // MARK: Taking another member's state
+
+    /// Returns whether the replica has to begin a resync by itself.
+    mutating func wantsRepair(now: UInt64, tally: inout Tally) -> Bool {
+        switch repair?.turn(now: now, comparison: comparison, resync: resync) {
+        case .resync: return true
+        case .tell(let line): tally.note(line)
+        case nil: break
+        }
+        return false
+    }
+    /// The operator asks for a resync. Returns false where the replica has just repaired itself, so that nothing is left to do.
+    mutating func handRepairToOperator(namesDonor: Bool) -> Bool {
+        let isDone: Bool = repair?.isOnProbation == true && !namesDonor
+        repair?.leaveToOperator()
+        if isDone { resync.countAsDone() }
+        return !isDone
+    }
 
     /// Returns the members whose snapshots will do: `donor`, or else the majority that has outvoted this replica.
     mutating func beginResync(among named: MemberSet?, stateBytes: UInt64, now: UInt64, core: inout ReplicaCore)

@@ -19,7 +19,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     public mutating func end(_ drain: (inout Device) -> Bool) {
         defer { endReads() }
         sayLastStatus()
-        if failure == nil { copies.store(core: core, log: &log) }
+        if failure == nil {
+            copies.store(core: core, log: &log)
+            states.end(
+                slot: executedSlot == core.executor.slot && !executionWaits ? wholeSlot : nil, core: core, log: &log)
+        }
         // What is queued becomes durable first, then the record that says so.
         while failure == nil, log.failure == nil {
             log.pump()

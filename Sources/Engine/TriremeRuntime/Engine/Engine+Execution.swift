@@ -37,7 +37,7 @@ struct Execution {
     var followed = Versions.first
     var timers = TimerPrompt()
     /// What the application was last told.
-    var isRefusing = false
+    var trust: StateTrust = .sound
 }
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
@@ -82,6 +82,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                     guard heedSchema() else { return }
                 }
                 states.endSlot(slot, time: core.executor.cut.timestamp, now: now)
+                if states.awaitsProof(after: slot) { return }
                 continue
             case nil: return
             }
@@ -279,7 +280,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             slot: max(core.executor.slot, execution.cursor.slot),
             timestamp: max(core.executor.cut.timestamp, execution.cursor.timestamp),
             isStateWhole: !transfer.fetcher.holdsExecution && !core.snapshot.isLost && !core.snapshot.isRejected
-                && !schemas.holdsReads && !files.isDamaged,
+                && !schemas.holdsReads && !files.isDamaged && !states.isProving,
             sealed: own.sealed, executed: own.executed, refusal: refusal, hearsQuorum: hearsQuorum)
         let wasStalled = reads.isStalled
         let mayFollow = reads.serve(surroundings, before: batch, core: core, application: application) {

@@ -27,6 +27,7 @@ public struct RecoveredState: ~Copyable {
     var damage = LostBatches()
     var notices = Notices()
     let restoreCheck: RestoreCheck
+    var proof: ReplayProof = ReplayProof()
 
     public init(_ settings: EngineSettings) {
         restoreCheck = RestoreCheck(acceptsLoss: settings.acceptsLossyRestore)
@@ -42,6 +43,7 @@ public struct RecoveredState: ~Copyable {
             retention.note(snapshotSlot: snapshot.slot)
         case .batch(let batch, let offset, _): take(batch, offset, isDamaged: false)
         case .item(let item): take(item)
+        case .mark(let mark, let writer): proof.take(mark, writer: writer)
         case .damagedBatch(let batch, let offset): take(batch, offset, isDamaged: true)
         }
         // Before the start writes anything.
@@ -67,15 +69,19 @@ public struct RecoveredState: ~Copyable {
             return nil
         }
         do throws(StorageError) {
-            let digest = log.currentSnapshot?.digest
-            let warning = try application.restore(snapshot, digest: digest, restoreCheck) {
+            let warning = try application.restore(
+                snapshot, name: log.currentSnapshot?.name, digest: log.currentSnapshot?.digest, restoreCheck
+            ) {
                 (take) throws(StorageError) in
                 try log.readSnapshotNow { (piece, isLast) throws(StorageError) in
                     try take(piece, isLast)
                     try advanced(piece.count)
                 }
             }
-            if let warning { notices.add(warning) }
+            if let warning {
+                notices.add(warning)
+                proof.waive(through: .max)
+            }
             files?.noteStart(with: log.currentSnapshot?.name, isOpen: true)
             return nil
         } catch {
@@ -84,6 +90,19 @@ public struct RecoveredState: ~Copyable {
             files?.noteStart(with: log.currentSnapshot?.name, isOpen: false)
             return error
         }
+    }
+
+    /// Drops the marks where a replay need not reach them.
+    ///
+    /// - Parameter isExcused: the state that they describe was outvoted, or a part of its order is lost for good.
+    mutating func waiveProof(_ settings: EngineSettings, isExcused: Bool) {
+        let isWaived: Bool = isExcused || settings.core.isWitness || !settings.provesReplay
+        proof.waive(through: isWaived ? .max : core.snapshot.slot)
+        proof.accept(through: settings.acceptsReplayThroughSlot)
+        guard let slot = proof.acceptedSlot else { return }
+        notices.add(
+            "replay: the results through slot \(slot) are not checked, since \(.setting("acceptsReplayThroughSlot")) accepts them: remove that setting once all members are ready"
+        )
     }
 
     /// A batch that the log holds, or of which it knows name and checksum. One that the snapshot covers is still of use to others.
@@ -170,7 +189,7 @@ extension Application {
     ///
     /// - Returns: a warning for the log, if there is one.
     func restore(
-        _ snapshot: SnapshotDescription, digest: UInt64?, _ check: RestoreCheck,
+        _ snapshot: SnapshotDescription, name: SnapshotName? = nil, digest: UInt64?, _ check: RestoreCheck,
         read: ((UnsafeRawBufferPointer, Bool) throws(StorageError) -> Void) throws(StorageError) -> Void
     ) throws(StorageError) -> Sentence? {
         func taken(_ body: () throws -> Void) throws(StorageError) {
@@ -185,7 +204,7 @@ extension Application {
             }
         }
         use(snapshot.cut.versions)
-        try taken { try beginRestore(slot: snapshot.slot) }
+        try taken { try beginRestore(slot: name?.contentSlot ?? snapshot.slot) }
         try read { (piece, isLast) throws(StorageError) in
             try taken { try restore(piece, isLast: isLast) }
         }

@@ -121,7 +121,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         (report.awaitedMembers, report.faultyLinks) = (brake.awaited, slowLinks.faulty)
         (report.isInDoubt, report.hasHistory) = (core.recalling.isInDoubt, search == nil)
         report.knowsMajority = isOutvoted
-        report.isRefusing = states.isRefusing
+        (report.isRefusing, report.isRepairing) = (states.isRefusing, states.repair?.isActive == true)
+        report.isProving = states.isProving
         report.resyncs = states.resync.counts
         if executedSlot >= reporting.target {
             reporting.wasTargetLate = executedSlot < decided && now - min(now, reporting.targetMetAt) > lagNanoseconds
@@ -221,7 +222,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if progress.diskIsFull { return .diskFull }
         if snapshots.failures.isFailing, log.device.isDurable, logRunsShort { return .snapshotFails }
         if core.isStranded || (transfer.fetcher.isActive && transfer.fetcher.copyAbove == nil) { return .needsSnapshot }
-        if !core.membership.isLatest { return .behind }
+        if !core.membership.isLatest || states.isProving { return .behind }
         if !knowsSequencer { return followsStream ? .behind : .noSequencer }
         if reporting.wasTargetLate || now - min(now, reporting.targetMetAt) > lagNanoseconds { return .behind }
         return expectsReadmission ? .readmitting : .ready

@@ -103,6 +103,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 failure = EngineFailure(reason)
             }
         }
+        if states.wantsRepair(now: now, tally: &tally) { resync(from: nil) }
         if application.hasSubscribers || execution.timers.dueAt < now + TimerPrompt.deputyNanoseconds {
             core.note(.wantsVotes)
         }
@@ -114,7 +115,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         let hasLostSomething =
             damage.hasWork || loss.isStopped || core.snapshot.isLost
             || core.recalling.mayHaveLostVows
-        rounds.isUnderWay = hasSnapshotWork || hasLostSomething || progress.standstill != nil
+        rounds.isUnderWay = hasSnapshotWork || hasLostSomething || progress.standstill != nil || states.isProving
         if rounds.isUnderWay || (settings.core.timing.restNanoseconds > 0 && doClientsWait) { core.note(.hasWork) }
     }
 

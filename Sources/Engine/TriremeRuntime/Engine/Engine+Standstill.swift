@@ -13,7 +13,7 @@ public enum Standstill: UInt64, Sendable, CaseIterable {
     case catchingUp = 3
     /// Others are heard, and yet nothing of this replica's own clients is decided.
     case undecided = 4
-    /// Its state differs from that of a majority.
+    /// Its state differs from that of a majority, or may do so.
     case diverged = 11
     /// Commands are decided, and the threads that execute them do not return.
     case stuck = 14
@@ -127,13 +127,14 @@ extension Standstill {
         switch self {
         case .noQuorum: "this replica hears too few of the other members to form a quorum"
         case .diskFull: "this replica's disk is full: free some room there"
-        case .catchingUp: "this replica has fallen behind and fetches a snapshot from another one"
+        case .catchingUp: "this replica is behind, and replays its log or fetches a snapshot"
         case .undecided: "this replica hears a quorum, but no command of its clients is being decided"
         case .stuck: "this replica's state machine has not returned from a call; its log says which"
         case .snapshotFails:
             "this replica's log is full, since its state machine's snapshot throws: fix that, and restart it"
         case .witness: "this replica is a witness, which has no state: send commands and reads to a voter or a learner"
-        case .diverged: "this replica's state differs from the majority's: \(.resync) replaces it"
+        case .diverged:
+            "this replica's state has differed from other members', so it may be wrong: use another member, and see the log of this one"
         }
     }
 }

@@ -120,10 +120,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         endClientsTurn()
         reviewTimers()
         if log.device.isDurable, !holdsWrite { timeOwnDisk() }
-        if execution.isRefusing != states.isRefusing {
-            execution.isRefusing.toggle()
-            application.tell(isRefusing: execution.isRefusing)
-        }
+        if rounds.isNow { followTrust() }
         application.executionTurnEnded()
         stages.occupancy(window: own.inFlight, logQueue: log.recordsQueued)
         if let fatal = core.fatal { failure = EngineFailure(fatal) }

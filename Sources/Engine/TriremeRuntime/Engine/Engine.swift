@@ -97,6 +97,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     ) {
         self.settings = settings
         recovered.finish()
+        let hasLostOrder: Bool = log.isAlone && (log.isForgetful || log.recovery.damagedPlaces > 0)
+        recovered.waiveProof(settings, isExcused: log.divergedSlot > 0 || hasLostOrder)
+        log.note(recovered.proof.lastMark)
         core = recovered.core
         core.recover(log.sightings)
         copies = CopyGuard(settings)
@@ -121,7 +124,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         agents = gateway.agents
         states = StateWatch(
             application, settings: settings, members: core.membership.stateVoters, divergedSlot: log.divergedSlot,
-            origin: Digests.Origin(slot: core.snapshot.slot, isCopy: log.isCopy))
+            origin: Digests.Origin(slot: core.snapshot.slot, isCopy: log.isCopy), proof: recovered.proof,
+            doubt: log.doubt)
         tally.notices = recovered.notices
         self.log = log
         self.network = network
@@ -150,6 +154,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     /// Opens for business: from here on things are sent. Everything recovered must be durable.
     public mutating func start() {
         holdUpgrades(at: settings.heldVersion)
+        followTrust()
         core.finishRecovery(generation: settings.generation)
         tellStart()
         turnState.countedSlots = core.learner.commitIndex
@@ -204,6 +209,9 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
 
     /// The operator's word that this replica takes the state of `donor`; without one, that of the majority which has outvoted it.
     public mutating func beginResync(from donor: ReplicaID?) {
+        if states.handRepairToOperator(namesDonor: donor != nil) { resync(from: donor) }
+    }
+    mutating func resync(from donor: ReplicaID?) {
         let donors = states.beginResync(
             among: donor.map { MemberSet([$0.index]) }, stateBytes: stateBytes, now: now, core: &core)
         // A sequencer that executes nothing would soon order nothing.
@@ -212,9 +220,22 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
 
     /// The operator's word that this replica lets no later version and no other types come into force; `nil` ends that.
     public mutating func holdUpgrades(at version: UInt16?) {
-        core.note(.heldVersion(version))
-        schemas.keeper?.holdsUpgrades = version != nil
+        settings.heldVersion = version
+        // The former program must still start if this one's replay fails ◆.
+        let held: UInt16? = states.isProving ? core.versions.machine : version
+        core.note(.heldVersion(held))
+        schemas.keeper?.holdsUpgrades = held != nil
         rounds.isWanted = true
+    }
+
+    /// Tells the application how far the state is trusted. Entries of a replaced state stay refused until its snapshot is restored.
+    mutating func followTrust() {
+        if failure == nil { failure = states.failure }
+        let (former, trust): (StateTrust, StateTrust) = (execution.trust, states.trust)
+        guard trust > former || trust < former && restoredSlot != nil else { return }
+        execution.trust = trust
+        application.tell(trust)
+        holdUpgrades(at: settings.heldVersion)
     }
 
     // MARK: The core's effects
@@ -270,7 +291,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
                 if let request = PauseRequest.decode(body) { brake.take(request, now: now) }
             case .feedPull, .feedPiece:
                 rounds.isWanted = true
-                feeds.keeper?.take(kind, body, from: from, now: now)
+                if kind == .feedPiece || !states.isProving { feeds.keeper?.take(kind, body, from: from, now: now) }
             case .digests:
                 rounds.isWanted = true
                 states.receive(body, from: from)

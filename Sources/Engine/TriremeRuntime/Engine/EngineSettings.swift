@@ -51,8 +51,13 @@ public struct EngineSettings: Sendable {
     /// Whether origins slow down for a slow member, and wait longer for a silent one (PROTOCOL §3.5).
     public var waitsForSlowMembers = false
 
-    /// Whether a replica whose state differs from a majority's refuses clients and gives no snapshot.
+    /// Whether a replica refuses clients while its state may be wrong.
     public var refusesWhenDiverged = false
+    /// How such a replica takes the majority's state by itself; `nil`: it waits for an operator.
+    public var selfRepair: SelfRepair?
+    /// A replay that ends at this slot or before may reach another state than the log has recorded.
+    public var acceptsReplayThroughSlot: UInt64 = 0
+    package var provesReplay: Bool = true
     /// Whether a replica goes on when a restored state has another digest than its snapshot names.
     public var acceptsLossyRestore = false
     /// See ``Engine/holdUpgrades(at:)``.

@@ -13,7 +13,8 @@ struct FeedDesk {
     /// Call it before the fetcher's turn. A crash must not leave a wrong state's entries beside the new snapshot ◆.
     mutating func note(isFetching: Bool, states: StateWatch, core: borrowing ReplicaCore) {
         let wasReplacing = isReplacing
-        isReplacing = isFetching && (core.snapshot.isRejected && states.resync.donors != nil || states.isRefusing)
+        isReplacing =
+            isFetching && (core.snapshot.isRejected && states.resync.donors != nil || states.refusesAsOutvoted)
         guard isReplacing, !wasReplacing else { return }
         trusted = states.resync.donors.map { ($0, core.executor.slot) }
         keeper?.distrustEntries()

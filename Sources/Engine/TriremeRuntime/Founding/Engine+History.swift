@@ -13,6 +13,13 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         let isStoring: Bool = search.unstored != nil
         search.turn(others: core.membership.others, now: now, wallClock: wallClock, network: &network, tally: &tally)
+        // ◆ An earlier release has restored this cluster without skipping slots. This snapshot would pass for its future.
+        if search.unstored?.history == .unnamed, let name = log.currentSnapshot?.name, name.contentSlot != name.slot {
+            failure = EngineFailure(
+                "the cluster has run since a release before 0.10.0 restored it, so this restored directory is of no use: empty it, and start this replica with \(.join)"
+            )
+            return false
+        }
         if !isStoring, log.device.isDurable { storeHistory() }
         return false
     }

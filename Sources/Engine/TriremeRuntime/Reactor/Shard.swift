@@ -57,8 +57,8 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         var due = engine.turn(now: now, wallClock: trm_realtime_nanoseconds() / 1_000)
         if let failure = engine.failure {
             if engine.loss.isOldCopy || engine.core.fatal?.cause == .outgrown { reactor.options.onOldCopy() }
-            throw RuntimeError(
-                neighbours.application.failure == nil ? .ended : .storage(.stateMachine), failure.sentence)
+            let isMachine: Bool = neighbours.application.failure != nil || engine.states.failure != nil
+            throw RuntimeError(isMachine ? .storage(.stateMachine) : .ended, failure.sentence)
         }
         if engine.search != nil, try storeHistory() { due = now }
         if engine.hasNotice, let notice = engine.takeNotice() { reactor.options.tell(.warning(notice)) }

@@ -184,6 +184,10 @@ public struct ReplicaReport: Sendable, Equatable {
     public var knowsMajority = false
     /// Whether it refuses clients for that, whatever else its readiness says.
     public var isRefusing = false
+    /// It takes the majority's state by itself, or has just done so and does not serve yet.
+    public var isRepairing: Bool = false
+    /// Its replay has yet to reach the last state that its log has recorded.
+    public var isProving: Bool = false
     public var resyncs = Resync.Counts()
     /// Whether its directory may still be an old copy. Not in the counters.
     public var isInDoubt: Bool = false

@@ -15,6 +15,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     var executionWaits: Bool {
         transfer.fetcher.holdsExecution || core.snapshot.isLost || core.snapshot.isRejected
             || snapshots.holdsExecution || files.isDamaged || awaitsSaveBeforeVersion
+            || states.isProving && isBetweenSlots && states.awaitsProof(after: core.executor.slot)
     }
     /// A new version's migration has to wait for the files that are being saved. If execution came so far, the reactor would wait, and not vote.
     private var awaitsSaveBeforeVersion: Bool {
@@ -199,7 +200,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         // No log still has the batches that the member needs, so a new snapshot is taken.
         let isNewer = core.executor.slot > core.snapshot.slot || !log.device.isDurable
         if !settings.core.isWitness, core.executor.slot > request.above, isNewer, mayBeginSnapshot,
-            !transfer.fetcher.isActive,
+            !transfer.fetcher.isActive, !states.isProving,
             transfer.server.mayTake(now: now)
         {
             snapshots.wantForOthers()

@@ -37,6 +37,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         snapshots.followSize(core: &core, store: batches.store, log: log)
         // A new snapshot would link a damaged file again.
         guard mayBeginSnapshot, !transfer.fetcher.isActive, !files.isDamaged else { return }
+        guard !states.isProving else { return logRunsShort ? makeRoom() : () }
         if !snapshots.isWanted, rounds.isByClock || logRunsShort {
             let demand = snapshotDemand
             let hasSomethingToTake = snapshots.review(demand, now: now, core: core, store: batches.store, log: log)

@@ -36,7 +36,7 @@ struct SnapshotRestorer: ~Copyable {
     mutating func begin(_ file: SnapshotFile, in application: any Application) throws(EngineFailure) {
         precondition(!isReading, "a restore begins before the last one has ended")
         (loaded, fedBytes, isChecking) = (0..<0, 0, false)
-        try Self.call(for: file) { try application.beginRestore(slot: file.name.slot) }
+        try Self.call(for: file) { try application.beginRestore(slot: file.name.contentSlot) }
     }
 
     func nextDue(now: UInt64) -> UInt64 {

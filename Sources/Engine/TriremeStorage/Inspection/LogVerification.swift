@@ -168,7 +168,7 @@ extension LogInspection where Device: ~Copyable {
                 switch event {
                 case .damagedBatch(let batch, _): damaged.insert(batch)
                 case .batch(let batch, _, _): whole.insert(batch)
-                case .snapshot, .item: break
+                case .snapshot, .item, .mark: break
                 }
             }
             var outcome = StartOutcome(

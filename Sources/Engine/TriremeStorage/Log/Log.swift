@@ -109,6 +109,7 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
     /// When the others last readmitted this replica, in seconds since 1970; 0: never.
     public var readmittedAt: UInt32 { superblock.current.readmittedAt }
     public var divergedSlot: UInt64 { superblock.current.divergedSlot }
+    package var doubt: StoredDoubt { superblock.current.doubt }
     public var isCopy: Bool { superblock.current.isCopy }
     /// See ``Superblock/isAlone``.
     public var isAlone: Bool { superblock.current.isAlone }
@@ -164,6 +165,8 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
     }
     /// The same for an item.
     public mutating func countItem() -> Bool { stream.count(bytes: 0) }
+    /// The next record that is no batch carries this mark. An idle log then wants vouching.
+    public mutating func note(_ mark: StateMark) { stream.stateMark = mark }
     /// Whether the log fell idle and its last record is not yet vouched for.
     public var wantsVouching: Bool { stream.wantsVouching }
     /// Appends an empty record that vouches for all before it (PROTOCOL §1), if one is wanted. No index.
@@ -353,6 +356,10 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
     /// The next start shall know that this replica's state differed from a majority's after this slot; 0: it does no more.
     public mutating func note(divergedSlot slot: UInt64) {
         superblock.want { $0.divergedSlot = slot }
+        beginSuperblock()
+    }
+    package mutating func note(_ doubt: StoredDoubt) {
+        superblock.want { $0.doubt = doubt }
         beginSuperblock()
     }
 }

@@ -29,6 +29,9 @@ struct LogStream: ~Copyable {
     /// Highest low-water mark that a begun record carries, and the end of the last record worth vouching for.
     private var markWritten: UInt64
     private var contentEnd: UInt64
+    /// Every record of the log's own carries it from now on. A start's first one needs no record of its own.
+    var stateMark: StateMark? { didSet { isStateMarkNew = oldValue != nil } }
+    private var isStateMarkNew: Bool = false
 
     // MARK: counts
 
@@ -192,8 +195,8 @@ struct LogStream: ~Copyable {
 
     private var hasOpenItems: Bool { queued > submitted && records[Int((queued - 1) & mask)].kind == .items }
 
-    /// Whether the last record with content is in no later record's low-water mark, and nothing is under way.
-    var wantsVouching: Bool { isKept && isIdle && failure == nil && markWritten < contentEnd }
+    /// Whether nothing is under way, and no record has the ``stateMark``, or a low-water mark that covers the last record with content.
+    var wantsVouching: Bool { isKept && isIdle && failure == nil && (markWritten < contentEnd || isStateMarkNew) }
     mutating func vouch() -> Bool { wantsVouching && pushPage(.empty) }
 
     /// Appends a record of one page of the log's own.
@@ -210,8 +213,11 @@ struct LogStream: ~Copyable {
         }
         let frame = memory.page(page)
         if isKept {
-            RecordHeader(kind: kind, identity: identity, writer: writer, offset: offset, geometry: geometry).write(
-                to: frame)
+            var header = RecordHeader(
+                kind: kind, identity: identity, writer: writer, offset: offset, geometry: geometry)
+            stateMark?.write(to: &header)
+            isStateMarkNew = false
+            header.write(to: frame)
         }
         push(frame, kind, Limits.pageBytes, page, offset)
         return true

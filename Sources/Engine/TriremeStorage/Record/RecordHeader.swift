@@ -25,7 +25,7 @@ public struct RecordHeader: Equatable, Sendable {
 
     public var kind: RecordKind
     public var identity: LogIdentity
-    /// A batch's descriptor. Other kinds use its lengths, checksum, `count` and `stride`; the rest is zero.
+    /// A batch's descriptor. Other kinds use its lengths, checksum, `count` and `stride`. The rest is zero, or a ``StateMark``.
     public var content: BatchDescriptor
     /// The incarnation that wrote the record (PROTOCOL §9).
     public var writer: Generation

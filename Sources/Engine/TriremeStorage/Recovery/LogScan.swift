@@ -42,6 +42,7 @@ struct LogScan: ~Copyable {
         _ header: RecordHeader, _ base: UnsafeRawPointer, _ visit: (RecoveryEvent) throws(StorageError) -> Void
     ) throws(StorageError) {
         let payload = UnsafeRawBufferPointer(start: base + Limits.headerBytes, count: Int(header.content.payloadBytes))
+        if let mark = StateMark(header) { try visit(.mark(mark, writer: header.writer)) }
         switch header.kind {
         case .batch: try visit(.batch(header.content, offset: header.offset, payload: payload))
         case .items:

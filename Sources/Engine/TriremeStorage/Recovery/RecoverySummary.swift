@@ -11,6 +11,8 @@ public enum RecoveryEvent {
     /// from another replica by name and checksum.
     case damagedBatch(BatchDescriptor, offset: UInt64)
     case item(LogItem)
+    /// What the state was after a slot, in the start of this generation. Many records in a row have the same mark.
+    case mark(StateMark, writer: Generation)
 }
 
 public struct RecoverySummary: Sendable, Equatable {

@@ -192,9 +192,11 @@ public enum Backup {
     ///   - path: absent or empty. Until the state is whole there, no replica starts in it.
     ///   - logDevice: a blank raw device for the log.
     ///   - checksum: that the backup must have; `nil`: the one with which the identity ends.
+    ///   - whole: for a shard, the identity of the whole cluster.
     public static func restore(
         _ backup: BackupPlace, to path: String, identity: LogIdentity, geometry: LogGeometry, epoch: UInt32,
-        partitions: Int, logDevice: String? = nil, checksum: UInt32? = nil, progress: Progress
+        partitions: Int, logDevice: String? = nil, checksum: UInt32? = nil, whole: LogIdentity? = nil,
+        progress: Progress
     ) throws(StorageError) -> BackupDescription {
         let reader = try BackupReader(backup)
         let header = try reader.header()
@@ -225,7 +227,8 @@ public enum Backup {
         let manifest: FileManifest?
         do throws(StorageError) {
             manifest = try fill(
-                path, from: reader, header, identity: identity, geometry: geometry, epoch: epoch, logDevice: logDevice,
+                path, from: reader, header, as: (whole ?? identity).slot(continuing: source.description),
+                identity: identity, geometry: geometry, epoch: epoch, logDevice: logDevice,
                 progress: progress)
         } catch {
             // The chunks before a damaged one are plaintext here, and nobody can use them. A missing pool needs another command.
@@ -240,7 +243,8 @@ public enum Backup {
 
     /// Writes the snapshot, and then the superblock that names it. Returns its list of files, if it has one.
     private static func fill(
-        _ path: String, from reader: BackupReader, _ header: BackupHeader, identity: LogIdentity, geometry: LogGeometry,
+        _ path: String, from reader: BackupReader, _ header: BackupHeader, as slot: UInt64, identity: LogIdentity,
+        geometry: LogGeometry,
         epoch: UInt32, logDevice: String?, progress: Progress
     ) throws(StorageError) -> FileManifest? {
         var device = RingDevice(
@@ -248,9 +252,8 @@ public enum Backup {
         // The same at every member: equal names mean equal bytes.
         let source = header.file
         var copy = source
-        copy.name = SnapshotName(
-            origin: ReplicaID(0), generation: Generation(epoch: epoch, counter: 0), slot: source.name.slot)
-        copy.description.file = 0
+        copy.name = SnapshotName(restoring: source.name, as: slot)
+        (copy.description.file, copy.description.slot) = (0, slot)
         (copy.description.cut, copy.members) = (Cut(epoch: epoch), nil)
         copy.description.cut.timestamp = source.description.cut.timestamp
         copy.description.cut.versions = source.description.cut.versions

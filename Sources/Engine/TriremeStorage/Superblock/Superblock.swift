@@ -49,6 +49,7 @@ public struct Superblock: Equatable, Sendable {
     public var readmittedAt: UInt32 = 0
     /// The slot after which this replica's state was found to differ from a majority's; 0: it was not, or has been replaced since.
     public var divergedSlot: UInt64 = 0
+    package var doubt: StoredDoubt = StoredDoubt()
     public var snapshot: SnapshotDescription?
     /// The state comes from another member's snapshot, and no comparison has shown yet that this was right.
     public var isCopy: Bool = false
@@ -64,6 +65,7 @@ public struct Superblock: Equatable, Sendable {
     private static let sightingsOffset = historyOffset + 8
     /// Each place is stored XOR its segment's number, so that the first superblock still fits one sector.
     private static let placesOffset = 512
+    private static let doubtOffset: Int = Limits.pageBytes - 8
     private static let quorumsOffset = 484
     private static let saltOffset = 492
     private static let readmittedOffset = 502
@@ -118,8 +120,9 @@ public struct Superblock: Equatable, Sendable {
         page.put(history.id, at: Self.historyOffset)
         var tail = WireWriter(
             UnsafeMutableRawBufferPointer(
-                start: page + Self.sightingsOffset, count: Limits.pageBytes - Self.sightingsOffset))
+                start: page + Self.sightingsOffset, count: Self.doubtOffset - Self.sightingsOffset))
         sightings.encode(into: &tail)
+        page.put(doubt.word, at: Self.doubtOffset)
         page.put(trm_crc32c(0, page, Limits.pageBytes), at: 8)
     }
 
@@ -167,9 +170,10 @@ public struct Superblock: Equatable, Sendable {
         readmittedAt = page.get(UInt32.self, at: Self.readmittedOffset)
         divergedSlot = page.get(UInt64.self, at: Self.divergedOffset) & Self.divergedMaximum
         let rest = UnsafeRawBufferPointer(
-            start: page + Self.sightingsOffset, count: Limits.pageBytes - Self.sightingsOffset)
+            start: page + Self.sightingsOffset, count: Self.doubtOffset - Self.sightingsOffset)
         var tail = WireReader(rest)
         sightings = Sightings(from: &tail)
+        doubt = StoredDoubt(word: page.get(UInt64.self, at: Self.doubtOffset))
         guard !reader.failed, !tail.failed, (try? geometry.check()) != nil else { return nil }
         guard version == Self.deviceVersion || flags & 16 != 0 else { return }
         guard geometry.segments <= DeviceLayout.segmentsMaximum else { return nil }

@@ -25,6 +25,7 @@ struct KeyValueInquired: InquiredContents {
     }
 
     func bytes(of ranges: KeyRanges) -> Int { store.pointee.rangeSizes.bytes(of: ranges) }
+    func digest(of page: PartsPage) -> PartsDigest? { nil }
     func hasSurveyed(_ ranges: KeyRanges) -> Bool { index.isComplete(for: ranges) }
     func piece(of journal: ChangeJournal, from cursor: inout StreamCursor, bytes: Int) -> [UInt8] {
         KeyValueOutflow.piece(of: journal, in: store, sessions, from: &cursor, bytes: bytes)

@@ -109,7 +109,7 @@ struct RecoverCommand: ParsableCommand {
         }
         if state.hasDiverged {
             Terminal.say(
-                "This member's state differed from the majority's: if another member is left, take its directory instead."
+                "This member's state differed from other members': if another member is left, take its directory instead."
             )
         }
         if state.isDamaged {

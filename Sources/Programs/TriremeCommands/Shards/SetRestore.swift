@@ -57,7 +57,7 @@ package struct SetRestore {
             do {
                 let found = try ReplicaHost.restore(
                     part.configuration, replica: part.member, dataDirectory: part.directory, from: place,
-                    checksum: set.shards.first { $0.shard == part.shard }?.checksum
+                    set: (set.shards.first { $0.shard == part.shard }?.checksum, configuration.clusterID)
                 ) { progress.tell("writing the state", $0, of: $1) }
                 Terminal.say("shard \(part.shard): \(part.directory) begins with the state at slot \(found.slot)")
             } catch {

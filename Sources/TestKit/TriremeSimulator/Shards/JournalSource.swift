@@ -49,7 +49,7 @@ final class JournalSource {
             if time > passed { (passed, heardAt) = (time, now) }
             return .passed(passed)
         case .trimmed(let oldest): return .trimmed(throughSlot: oldest.slot)
-        case .keepsNothing, .loading, .unreadable: return .down
+        case .keepsNothing, .loading, .withheld, .unreadable: return .down
         }
     }
 }

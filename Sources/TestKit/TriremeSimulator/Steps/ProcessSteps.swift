@@ -35,7 +35,7 @@ package final class ProcessSteps: CoreObserver {
         switch event {
         case .batch(let batch, _, _): read(batch)
         case .item(let item): read(item)
-        case .snapshot, .damagedBatch: break
+        case .snapshot, .damagedBatch, .mark: break
         }
     }
     package func read(_ batch: BatchDescriptor) { found.append(text(batch)) }

@@ -1,5 +1,6 @@
 // The discordant mix: one member's clock is wrong and jumps, the whole cluster is off for days, and a replica's state changes by itself.
 import TriremeCore
+import TriremeRuntime
 
 extension Scenario {
     /// The run that a seed of the discordant mix stands for.
@@ -23,6 +24,7 @@ extension Scenario {
         s.faultIntervalNanoseconds = random.pick([40_000_000, 120_000_000])
         s.workload.intervalNanoseconds = random.pick([4_000_000, 20_000_000])
         s.timing.readingNanoseconds = random.pick([20_000_000, 100_000_000])
+        if random.below(2) == 0 { s.selfRepair = SelfRepair(probationNanoseconds: 150_000_000, pauseNanoseconds: 0) }
         return s
     }
 }
@@ -58,7 +60,8 @@ extension World {
                 !nodes.contains { participant.comparison(with: $0.replica).differs },
                 "replica \(node.replica) reports another state than a member's, and no state was changed")
         }
-        guard scenario.diverging != nil, participant.isOutvoted, !participant.isStranded else { return }
+        guard scenario.diverging != nil, scenario.selfRepair == nil, participant.isOutvoted, !participant.isStranded
+        else { return }
         trace.note(queue.now, node.replica.index, "is outvoted, and is told to resync")
         situations.resyncs += 1
         resync(node.replica.index)

@@ -221,6 +221,9 @@ extension Scenario {
         settings.readmissionPauseSeconds = 0
         settings.refuseAfterNanoseconds = refuseAfterNanoseconds
         settings.refusesWhenDiverged = refusesWhenDiverged
+        settings.selfRepair = selfRepair
+        // Its state changes without a command, and not again in a replay.
+        if diverging == replica.index { settings.acceptsReplayThroughSlot = .max }
         settings.waitsForSlowMembers = waitsForSlowMembers
         if sendsPackets { settings.spanHosts(followsPath: seed % 2 == 0 || recovery != nil) }
         if usesRing { settings.way = .ring }

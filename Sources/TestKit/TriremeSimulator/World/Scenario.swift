@@ -2,6 +2,7 @@
 // out, so that those that are left are met in calm too.
 import TriremeConfiguration
 import TriremeCore
+import TriremeRuntime
 
 /// A fault that a run may contain.
 package enum Fault: Int, CaseIterable, Sendable {
@@ -74,6 +75,8 @@ package struct Scenario: Sendable {
     /// The member whose state changes by itself at times. An operator resyncs whoever is outvoted.
     package var diverging: Int?
     package var refusesWhenDiverged = true
+    /// With it, an outvoted replica needs no operator.
+    package var selfRepair: SelfRepair?
     package var maximumEvents = 5_000_000
     /// Whether at first only a quorum is healed, which must make progress by itself, and the rest later.
     package var healsQuorumFirst = false

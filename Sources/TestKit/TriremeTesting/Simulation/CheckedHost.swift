@@ -67,7 +67,7 @@ final class CheckedHost: Application {
             switch reader.next() {
             case .entry(_, let value): events.append(Array(value))
             case .atEnd: return events
-            case .trimmed, .keepsNothing, .loading, .unreadable: return nil
+            case .trimmed, .keepsNothing, .loading, .withheld, .unreadable: return nil
             }
         }
     }

@@ -24,6 +24,8 @@ final class Incarnation {
     ) throws {
         var settings = scenario.engineSettings(image.replica, seed: seed, incarnation: endpoint.incarnation)
         settings.clients = 1
+        // The test kit compares every batch of a replay itself, and so can name the command.
+        settings.provesReplay = false
         let pool = BufferPool(
             batchBytes: settings.batchBytes, own: settings.ownBuffers, receive: settings.receiveBuffers,
             reserve: EngineSettings.reserveBuffers)
