@@ -195,7 +195,7 @@ struct LogStream: ~Copyable {
 
     private var hasOpenItems: Bool { queued > submitted && records[Int((queued - 1) & mask)].kind == .items }
 
-    /// Whether nothing is under way, and no record has the ``stateMark``, or a low-water mark that covers the last record with content.
+    /// Whether an idle log needs an empty record: for a new ``stateMark``, or for a low-water mark that covers its last content.
     var wantsVouching: Bool { isKept && isIdle && failure == nil && (markWritten < contentEnd || isStateMarkNew) }
     mutating func vouch() -> Bool { wantsVouching && pushPage(.empty) }
 
