@@ -14,7 +14,7 @@ TYPED_PYTHON += Tests/EndToEnd/pipeline.py Tests/EndToEnd/pipeline-in-parts.py T
 TYPED_PYTHON += Examples/Consortium/demo.py Tools/unicode-tables.py Tests/links-in-docs.py Tests/capabilities.py Tests/layers.py Tests/formats.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
 TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py topology.py run namespaces.py follow.py pauses.py moves.py large_moves.py switched.py conditions.py troubles.py) Tests/EndToEnd/switch.py Tests/Chaos/shards.py Tests/Chaos/transfers.py
 TYPED_PYTHON += $(wildcard Benchmarks/peers/*.py Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py Tests/Proof/*.py Packaging/*.py)
-TYPED_PYTHON += Benchmarks/network/overload.py Benchmarks/rocksdb/large.py Tests/Mutants/compiles.py $(wildcard Tests/Compatibility/*.py)
+TYPED_PYTHON += Benchmarks/compare/restart Benchmarks/network/overload.py Benchmarks/rocksdb/large.py Tests/Mutants/compiles.py $(wildcard Tests/Compatibility/*.py)
 SHELL_SCRIPTS = $$(Tests/files -z | xargs -0 grep -lsE '^\#!.*bash') $$(Tests/files '*.sh')
 # Suites whose code runs in several threads.
 THREADED := TriremeTests\.|TriremeAdminTests|Byzantine(Replica|Founding)Tests|RespPortTests|LocalServerTests|TriremeTransportTests|TriremeBenchTests|RingDeviceTests

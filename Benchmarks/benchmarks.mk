@@ -13,6 +13,7 @@
 #   make micro-bench [ARGS="…"]     the hot paths, one by one
 #   make micro-bench-check          the same against Benchmarks/Thresholds
 #   make bench-recovery [ARGS="…"]  a log of a gigabyte recovered, beside its disk
+#   make bench-restart ARGS=PROGRAM  the time from a start after kill -9 to the first write, beside another build
 #   make bench-block-requests       block requests of one durable command, on ext4 and on a raw device (root)
 #   make bench-snapshot [SIZE=MiB] [ENTRIES="N …"]  latencies beside snapshots of a large store and of a typed ledger, and without
 #   make bench-catch-up [SIZE=MiB]  a cluster's throughput while a replica catches up by a snapshot
@@ -33,7 +34,7 @@
 #   make compare [ARGS="…"]         redis beside Trireme
 #   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   the counts of bench-instructions beside those of a bare program of the same work
 
-.PHONY: bench-moves bench-hosts bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-pauses bench-byzantine bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
+.PHONY: bench-moves bench-hosts bench-restart bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-pauses bench-byzantine bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
   bench-overload bench-yardstick bench-shards bench-c bench-rocksdb bench-rocksdb-large bench-typed bench-exchange build-ledger bench-ledger bench-encryption bench-remote bench-instructions bench-turns bench-check bench-block-requests bench-compression
 bench-network: build
 	Benchmarks/network/$(if $(ARGS),run $(ARGS),conditions.py $(ROWS))
@@ -59,6 +60,9 @@ bench-pauses:
 
 bench-failover: build
 	Benchmarks/compare/failover $(ARGS)
+
+bench-restart: build
+	Benchmarks/compare/restart $(ARGS)
 
 bench-encryption: build
 	Benchmarks/compare/encryption $(ARGS)

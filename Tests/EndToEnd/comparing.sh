@@ -92,5 +92,6 @@ logs 0 "state differs from the majority's" || die "the log does not tell of the 
 "$TRIREME" member resync --data "$DIR/0" >"$WORK/resync.log" || ready 0 || die "member resync fails"
 eventually 30 ready 0 || die "the replica does not serve after its resync"
 eventually 30 stay_equal || die "the states differ: $(status_row stateHash)"
+[[ $("$TRIREME" status --json "$DIR/0") =~ \"resyncs\"\ *:\ *1 ]] || die "no counter shows the repair"
 answers '' 0 get kept || die "the outvoted state is still served"
 say "comparing: one wrong clock moved nothing, spans ran out after a backup from the future, and an outvoted replica took the majority's state"

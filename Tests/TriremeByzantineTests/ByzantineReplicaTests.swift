@@ -104,6 +104,64 @@ import TriremeByzantineSimulator
         #expect(await refusal { try await events.next() }.contains("has only the events after"))
     }
 
+    @Test func aRestartThatCorrectsAWrongStateIsNotRefused() async throws {
+        let firms = try Firms()
+        var members = try await firms.found(0..<3) { Fees() }
+        defer { for member in members { member.stop() } }
+        // It gets no piece of the signed snapshot, and so keeps its wrong state.
+        members.append(
+            try await firms.start(
+                3, Fees(),
+                filter: { _ in
+                    Editing { if case .fetchPieces = $0 { nil } else if case .fetchFewPieces = $0 { nil } else { $0 } }
+                }))
+        try await eventually { members.allSatisfy { $0.status.stableSlot > 0 && $0.status.isReady } }
+        Fees.strayThread.withLock { $0 = "trireme-3\n" }
+        defer { Fees.strayThread.withLock { $0 = nil } }
+        try await members[3].submit(1_000)
+        try await Task.sleep(for: .milliseconds(300))
+        try await members[0].backup(to: firms.folder + "/backup")
+        try await eventually { firms.hasLogged("state differs") }
+        members[3].stop()
+        Fees.strayThread.withLock { $0 = nil }
+        members[3] = try await firms.start(3, Fees())
+        #expect(try await members[3].query(0) == 1_000)
+    }
+
+    private struct Fees: ReplicatedService {
+        /// Stands for the program's code, so it is no part of the state.
+        static let fee: Atomic<Int> = Atomic(0)
+        static let strayThread: Mutex<String?> = Mutex(nil)
+        var balance: Int = 0
+
+        mutating func execute(_ amount: Int, in context: inout Context) -> Int {
+            let thread = try? String(contentsOfFile: "/proc/thread-self/comm", encoding: .utf8)
+            if thread == Self.strayThread.withLock({ $0 }) { balance += 1 }
+            balance += amount - Self.fee.load(ordering: .relaxed)
+            return balance
+        }
+        func answer(_ query: Int) -> Int { balance }
+    }
+
+    @Test func aChangedProgramRewritesNothingThatWasAcknowledged() async throws {
+        let firms = try Firms()
+        var members = try await firms.found { Fees() }
+        defer { for member in members { member.stop() } }
+        try await eventually { members.allSatisfy { $0.status.stableSlot > 0 } }
+        #expect(try await members[0].submit(1_000) == 1_000)
+        for member in members { member.stop() }
+        Fees.fee.store(10, ordering: .relaxed)
+        defer { Fees.fee.store(0, ordering: .relaxed) }
+        #expect(await refusal { try await firms.start(0, Fees()).stop() }.contains("another state than clients saw"))
+        Fees.fee.store(0, ordering: .relaxed)
+        for id in 0..<3 { members[id] = try await firms.start(id, Fees()) }
+        #expect(try await members[0].query(0) == 1_000)
+        members[0].stop()
+        Fees.fee.store(10, ordering: .relaxed)
+        members[0] = try await firms.start(0, Fees(), filter: nil) { $0.acceptsReplayThroughSlot = 1_000 }
+        #expect(try await members[0].query(0) == 990)
+    }
+
     @Test func aClusterThatHasTwoStatesSaysWhyItStops() async throws {
         let firms = try Firms()
         let members = try await firms.found()

@@ -1,5 +1,6 @@
 // What an embedder sees when its state machine is not deterministic, or its restore loses something.
 import Foundation
+import Logging
 import Testing
 import Trireme
 
@@ -169,6 +170,24 @@ private struct Sum: StateMachine {
         for id in 0..<3 { try await cluster.start(id, format: true, Sum(whim: UInt64(id))) }
         _ = try await add(0, at: cluster.replicas[2]!)
         let reason = await refusal { try await cluster.replicas[2]!.backup(to: cluster.directory + "/b") }
+        #expect(reason.contains("may be wrong"))
+    }
+
+    @Test func theCommandsBackupWaitsForTheNextComparisonToo() async throws {
+        let cluster = TestCluster()
+        for id in 0..<3 { try await cluster.start(id, format: true, Sum(whim: UInt64(id))) }
+        let control = ReplicaControl(
+            cluster.replicas[2]!.host, directory: cluster.directory, logger: Logger(label: "test"), lead: nil)
+        func ask(_ request: String) async throws -> String {
+            guard case .line(let line) = try await control.answer(request, from: "test") else { return "" }
+            return line
+        }
+        let slot = try await cluster.replicas[2]!.submitWithPosition([0]).position.slot
+        try await eventually { cluster.replicas[2]!.status.executedSlot >= slot }
+        let ticket = try await ask("comparison")
+        let reason = await refusal {
+            while try await ask("compared \(ticket)") == "no" { try await Task.sleep(for: .milliseconds(5)) }
+        }
         #expect(reason.contains("may be wrong"))
     }
 

@@ -41,6 +41,21 @@ import Trireme
         mutating func restore(from reader: inout SnapshotReader) throws { digest = try reader.read(UInt64.self) }
     }
 
+    @Test func aSecondVoterWithAnotherStateDoesNotStopTheFirst() async throws {
+        let cluster = TestCluster(members: 1)
+        try await cluster.start(0, format: true, Counter())
+        let founder = try #require(cluster.replicas[0])
+        #expect(try await founder.submit([0]) == [1])
+        let id = try await repeating { try await founder.addMember(address: "127.0.0.1") }
+        let joined = try await Replica(
+            founder.configurationInForce, id: id, dataDirectory: "\(cluster.directory)/\(id)", joins: true,
+            stateMachine: Counter(digest: 50))
+        cluster.replicas[id] = joined
+        try await eventually { founder.members.contains { $0.id == id && $0.role == .voter && !$0.isJoining } }
+        try await eventually { joined.host.board.report.resyncs.done == 1 }
+        #expect(try await repeating { try await founder.submit([0]) } == [2])
+    }
+
     @Test func aClusterOutlivesItsFounder() async throws {
         let cluster = TestCluster(members: 1)
         try await cluster.start(0, format: true, Counter())

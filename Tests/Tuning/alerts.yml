@@ -48,7 +48,16 @@ tests:
       - {series: 'trireme_member_clock_offset_seconds{job="trireme", instance="a", member="2"}', values: '-28800x20'}
       - {series: 'trireme_member_first_unequal_slot{job="trireme", instance="a", member="1"}', values: '0x20'}
       - {series: 'trireme_member_first_unequal_slot{job="trireme", instance="a", member="2"}', values: '0x4 931x16'}
+      - {series: 'trireme_resyncs_total{job="trireme", instance="a"}', values: '0x20'}
+      - {series: 'trireme_resyncs_total{job="trireme", instance="b"}', values: '0x4 1x16'}
     alert_rule_test:
+      - eval_time: 3m
+        alertname: TriremeStateReplaced
+        exp_alerts:
+          - exp_labels: {severity: warning, job: trireme, instance: b}
+            exp_annotations:
+              summary: "Replica b had another state than the others, and has replaced it."
+              description: "Its log names the slots. Check what its clients got meanwhile, compare its program with the others', and test its memory."
       - eval_time: 3m
         alertname: TriremeClockWrong
         exp_alerts:

@@ -42,6 +42,13 @@ groups:
         annotations:
           summary: "Replica {{ $labels.instance }} finds another state at member {{ $labels.member }}."
           description: "trireme_has_diverged is 1 where a majority has outvoted a replica. Run trireme member resync there."
+      - alert: TriremeStateReplaced
+        # A replica may repair itself between two scrapes, so that TriremeStatesDiffer never fires.
+        expr: increase(trireme_resyncs_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Replica {{ $labels.instance }} had another state than the others, and has replaced it."
+          description: "Its log names the slots. Check what its clients got meanwhile, compare its program with the others', and test its memory."
       - alert: TriremeClockWrong
         expr: max by (job, shard, member) (abs(trireme_member_clock_offset_seconds)) > 1
         for: 1m

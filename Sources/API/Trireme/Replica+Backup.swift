@@ -162,12 +162,10 @@ extension Replica {
         do { return try result.get() } catch { throw TriremeError(RuntimeError(error)) }
     }
 
-    /// A difference shows only at the next comparison. That may never come, as with a witness and one voter, so the wait has an end.
     private func awaitComparison() async throws(TriremeError) {
-        let (slot, end): (UInt64, ContinuousClock.Instant) = (board.report.executedSlot, .now + .seconds(2))
-        while case let report = board.report, report.ids.count > 1, !report.members[report.me].isOutvoted,
-            report.members[report.me].stateWithoutEvents.lastEqualSlot < slot, .now < end
-        { try await pause() }
+        let wait: ComparisonWait = ComparisonWait(board.report)
+        while wait.outcome(board.report) == nil { try await pause() }
+        if wait.outcome(board.report) == .givenUp { host.warn("backup: \(ComparisonWait.warning)") }
     }
 
     private func pause() async throws(TriremeError) {

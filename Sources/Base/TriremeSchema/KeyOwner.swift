@@ -26,6 +26,10 @@ import TriremeConfiguration
         try admit(range: command.withUnsafeBytes { types.range($0, false) }, mayBeRetry: mayBeRetry)
     }
 
+    package func admit(_ command: ArraySlice<UInt8>) throws(TriremeError) {
+        try admit(range: command.withUnsafeBytes { types.range($0, false) })
+    }
+
     /// - Parameter range: `nil` for a command that any shard may execute.
     package func admit(range: Int?, mayBeRetry: Bool = false) throws(TriremeError) {
         guard let range, !mayOwn(range) else { return }

@@ -75,8 +75,10 @@ package final class ByzantineCore {
     package func takeMessages() -> [Outgoing] { voice.takeMessages() }
     package func takeLogWork() -> [LogWork] { log.takeWork() }
     package func nextExecutionStep() -> ExecutionStep? {
-        checkpoints.nextStep(history, durableSlot: log.durable?.decided.slot ?? 0)
+        checkpoints.nextStep(history, durableSlot: durableSlot)
     }
+    /// A start executes through this slot without the other members.
+    package var durableSlot: UInt64 { log.durable?.decided.slot ?? 0 }
     /// The host writes it to its disk, and then calls ``noteSnapshotStored()``.
     package func takeSnapshotToStore() -> Snapshot? { checkpoints.takeSnapshotToStore() }
     /// How long the host may wait for the next call of ``advance(now:wallClock:)``.
@@ -122,6 +124,13 @@ package final class ByzantineCore {
         for lie in ground.peers.lies { log.add(.append(.lie(lie))) }
         log.store(agreement.state, after: agreement.votedBlocks(&ground))
         log.add(.endRewrite)
+    }
+
+    /// - Parameter forDecision: also where only the decided slot is new. The host asks for that before it stops.
+    package func storeState(forDecision: Bool) {
+        let voted = agreement.votedBlocks(&ground)
+        for block in voted { awaitBatches(of: block) }
+        if log.isDue(agreement.state, forDecision: forDecision) { log.store(agreement.state, after: voted) }
     }
 
     /// For bytes that are no message.
@@ -348,13 +357,7 @@ package final class ByzantineCore {
         }
         catchUp()
         answerRequests()
-        let voted = agreement.votedBlocks(&ground)
-        for block in voted { awaitBatches(of: block) }
-        if log.isDue(
-            agreement.state, forDecision: checkpoints.isDue || timer.now - catchUpWatch.decidedAt >= settings.heartbeat)
-        {
-            log.store(agreement.state, after: voted)
-        }
+        storeState(forDecision: checkpoints.isDue || timer.now - catchUpWatch.decidedAt >= settings.heartbeat)
         requestGaps()
         voice.sendStatus(
             now: timer.now, heartbeat: timer.heartbeat, decided: decided.slot, checkpoints, ground, history)

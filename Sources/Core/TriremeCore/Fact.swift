@@ -25,8 +25,8 @@ public enum Fact {
     case slowLinks(MemberSet)
     /// What this replica's batches get of a full link; 0 while none is full.
     case linkShare(bytesPerSecond: UInt64)
-    /// The members whose states a majority has outvoted. None of them is promoted.
-    case outvoted(MemberSet)
+    /// The members whose states a majority has outvoted, or that have yet to show an equal one. None of them is promoted.
+    case unfitStates(MemberSet)
     /// A simulation has set all wall clocks ahead to this time, and tells each replica the others' readings. That step is no gap.
     case skippedTime(wallClock: UInt64)
     /// Whether the operator has rejected this replica's state, so that it takes another member's snapshot.

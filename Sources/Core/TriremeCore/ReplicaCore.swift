@@ -16,7 +16,7 @@ public struct ReplicaCore: ~Copyable {
     // See ``Fact``.
     @usableFromInline var logHasRoom = true
     @usableFromInline var fullLinkWait: UInt64 = 0
-    var outvoted: MemberSet = MemberSet()
+    var unfitStates: MemberSet = MemberSet()
 
     // Time and chance.
     public internal(set) var now: UInt64 = 0
@@ -170,7 +170,7 @@ public struct ReplicaCore: ~Copyable {
             timeouts.noteDisk(of: member, nanoseconds: nanoseconds, isWriting: isWriting)
         case .slowLinks(let members): timeouts.slowLinks = members
         case .linkShare(let rate): timeouts.noteLinkShare(bytesPerSecond: rate)
-        case .outvoted(let members): outvoted = members
+        case .unfitStates(let members): unfitStates = members
         case .skippedTime(let wallClock): clock.skip(to: wallClock)
         case .rejectsState(let isRejected): snapshot.isRejected = isRejected
         case .restoresSnapshot(let isRestoring): reports.isRestoring = isRestoring

@@ -2,6 +2,7 @@
 import Testing
 import TriremeCore
 import TriremeRuntime
+import TriremeStorage
 
 /// All members' comparisons. Digests travel only when told to.
 private struct Members {
@@ -86,6 +87,27 @@ private struct Members {
         #expect(!members.all[0].doubtsState)
         members.checkpoint(40, [7, 4, 4])
         #expect(members.outvoted == [0])
+    }
+
+    @Test func aRestartKeepsTheDoubtOfAnAcceptedReplay() {
+        var members = Members(3)
+        members.all[0].resume(StoredDoubt(), acceptedSlot: 20)
+        let stored = members.all[0].doubt
+        members = Members(3)
+        members.all[0].resume(stored, acceptedSlot: nil)
+        members.checkpoint(10, [1, 1, 1])
+        #expect(members.all[0].doubtsState)
+        members.checkpoint(20, [2, 2, nil])
+        #expect(!members.all[0].doubtsState && !members.all[0].isDisputed(2))
+    }
+
+    @Test(arguments: [(19, false, StateTrust.doubted), (20, false, .outvoted), (20, true, .doubted)])
+    func onlyASnapshotOfAnOutvotedStateKeepsItsFeedsRefused(slot: UInt64, isCopy: Bool, trust: StateTrust) {
+        let comparison = StateComparison(
+            members: .first(3), me: ReplicaID(0), start: Generation(epoch: 1, counter: 2), divergedSlot: 20,
+            origin: Digests.Origin(slot: slot, isCopy: isCopy))
+        let standing = StateStanding(comparison, stored: StoredDoubt(), refuses: true)
+        #expect(standing.trust(comparison, isRepairing: false, isProving: false) == trust)
     }
 
     @Test func aReplayOfEqualSlotsEndsNoDispute() {

@@ -25,6 +25,7 @@ package final class ReplicaControl: @unchecked Sendable {
     private var unlogged: [(errand: MemberErrand, log: ChangeLog)] = []
     private var lastSnapshotRequest: UInt64 = 0
     private var barriers = Tickets<(errand: BarrierErrand, since: ContinuousClock.Instant)>()
+    private var comparisons: Tickets<ComparisonWait> = Tickets()
     private var images = Tickets<ImageErrand>()
     private var moments: MomentRequests = MomentRequests()
     private var trials: Tickets<BackupTrial> = Tickets()
@@ -129,6 +130,11 @@ package final class ReplicaControl: @unchecked Sendable {
         case "snapshot-taken" where words.count == 2:
             return yes(try host.hasSnapshot(snapshotRequest(words[1])) && !report.isCopyingFeeds)
         case "snapshot-taken" where words.count == 3: return yes(try host.hasImage(images.find(words[2])))
+        case "comparison": return comparisons.add(ComparisonWait(report))
+        case "compared" where words.count == 2:
+            guard let outcome = try comparisons.find(words[1]).outcome(report) else { return "no" }
+            try host.checkBackupSource(allowsOutvoted: false)
+            return outcome == .givenUp ? ComparisonWait.warning : "yes"
         case "image-bytes" where words.count == 2: return yes(try images.find(words[1]).image != nil)
         case "snapshot-bytes" where words.count == 1:
             try host.checkBackupSource(allowsOutvoted: true)
@@ -302,7 +308,7 @@ package final class ReplicaControl: @unchecked Sendable {
 extension ReplicaControl: Control {
     /// A command asks these many times while it waits, and they change nothing.
     private static let questions: Set<String> = MomentRequests.steps.union([
-        "plan", "changed", "resynced", "barrier", "barrier-passed", "snapshot-taken",
+        "plan", "changed", "resynced", "barrier", "barrier-passed", "snapshot-taken", "comparison", "compared",
     ])
     /// These need no administrator.
     package static let reads: [Substring] = ["survival", "changes", "ok-to-stop", "file", "number", "dispute"]

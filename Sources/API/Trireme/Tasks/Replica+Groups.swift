@@ -32,7 +32,7 @@ extension Replica {
         return await CommandGroup(commands, deadline: deadline).outcomes(timeout: timeout) { group in
             do throws(TriremeError) {
                 for index in 0..<(owner == nil ? 0 : commands.count) {
-                    try owner?.admit(Array(commands.bytes[commands.range(of: index)]))
+                    try owner?.admit(commands.bytes[commands.range(of: index)])
                 }
                 try submitters.forCommands(durability).take(group)
             } catch { group.refuse(error) }

@@ -2,6 +2,7 @@
 import CTrireme
 import TriremeByzantineCore
 import TriremeCore
+import TriremeRuntime
 import TriremeStorage
 
 final class MemberDisk {
@@ -25,6 +26,7 @@ final class MemberDisk {
         var snapshot: Snapshot?
         /// Why votes may be lost.
         var loss: String?
+        var proof: ReplayProof = ReplayProof()
     }
 
     /// After so long without a write, the log marks its last record as durable. Damage to that then shows as such.
@@ -40,6 +42,8 @@ final class MemberDisk {
     private var steps: UInt64 = 0
     private var inFlight: [(index: LogIndex, steps: UInt64)] = []
     private var appendedAt: UInt64 = 0
+    /// Whether a digest of the state waits for its record.
+    private(set) var hasNewMark: Bool = false
     private var rewriteStart: UInt64 = 0
     private var rewriteEnd: UInt64 = 0
     private var writing: (slot: UInt64, parts: [[UInt8]], left: [ArraySlice<UInt8>]?, beginsAt: UInt64)?
@@ -74,6 +78,7 @@ final class MemberDisk {
         ) {
             (event) throws(StorageError) in
             if case .damagedBatch = event { found.loss = "a record of the log is damaged" }
+            if case .mark(let mark, let writer) = event { found.proof.take(mark, writer: writer) }
             guard case .batch(_, _, let payload) = event else { return }
             guard let records = MemberCoding.records(in: payload) else {
                 throw StorageError(.version, "log: \(path) was written by a newer release: start that one")
@@ -86,6 +91,9 @@ final class MemberDisk {
         }
         if log.isForgetful { found.loss = "its data directory is new, or its log is damaged" }
         try readSnapshot(setup.signer, into: &found)
+        found.proof.waive(through: found.snapshot?.slot ?? 0)
+        found.proof.accept(through: UInt64(clamping: setup.configuration.acceptsReplayThroughSlot ?? 0))
+        log.note(found.proof.lastMark)
     }
 
     private func readSnapshot(_ signer: Signer, into found: inout Found) throws(StorageError) {
@@ -118,6 +126,11 @@ final class MemberDisk {
         writing = (snapshot.slot, [MemberCoding.head(of: snapshot, terms), snapshot.state], nil, 0)
     }
 
+    func store(_ mark: StateMark) {
+        log.note(mark)
+        hasNewMark = true
+    }
+
     /// - Parameter joins: marks the votes as lost, in the same write.
     func store(_ history: ClusterHistory, joins: Bool) { log.store(history, joiningAs: joins ? log.generation : nil) }
 
@@ -133,6 +146,7 @@ final class MemberDisk {
                 "log: it is full, since its rewrite was interrupted too often: empty the data directory, and start with joins"
             )
         }
+        if hasNewMark, log.canAppend(Limits.pageBytes) { hasNewMark = !log.appendMark() }
         if log.wantsVouching, now > appendedAt + Self.markNanoseconds, log.canCarry(Limits.pageBytes) { log.vouch() }
         pumpSnapshot(now: now)
         log.pump()

@@ -60,6 +60,21 @@ final class MemberReactor {
             }
             try idle(nanoseconds: isBehind ? nil : 1_000 * min(core.idleTime, runner.idleTime), disk)
         }
+        if hasStarted { try storeLastMark(core, disk) }
+    }
+
+    /// A mark waits until its slot's decision is durable. A stalled disk holds up no stop.
+    private func storeLastMark(_ core: ByzantineCore, _ disk: MemberDisk) throws(TriremeError) {
+        if core.isStateSound { runner.end() }
+        let end: UInt64 = trm_monotonic_nanoseconds() + 200_000_000
+        while case let now = trm_monotonic_nanoseconds(), now < end {
+            if try takeDiskEvents(disk) { core.noteSnapshotStored() }
+            core.noteDurable(steps: disk.durableSteps)
+            core.storeState(forDecision: true)
+            try carryOut(core, disk, now: now)
+            guard runner.replay.hasMark || disk.hasNewMark else { return }
+            try wait(nanoseconds: 1_000_000, disk)
+        }
     }
 
     // MARK: The start
@@ -88,6 +103,12 @@ final class MemberReactor {
             found.snapshot = found.snapshot ?? states.initial
         }
         if let loss = found.loss { shared.log(.warning, "this member may have lost votes, since \(loss)") }
+        if let slot = found.proof.acceptedSlot {
+            shared.log(
+                .warning,
+                "replay: the results through slot \(slot) are not checked, since acceptsReplayThroughSlot accepts them")
+        }
+        runner.replay = ReplayGuard(found.proof)
         let signer: Signer = setup.signer(in: disk.log.history.id)
         for link in links { link.network.history = disk.log.history.id }
         shared.events.use(disk.log.history)
@@ -310,6 +331,7 @@ final class MemberReactor {
 
     private func carryOut(_ core: ByzantineCore, _ disk: MemberDisk, now: UInt64) throws(TriremeError) {
         disk.add(core.takeLogWork())
+        if let mark = runner.replay.takeMark(durableSlot: core.durableSlot) { disk.store(mark) }
         if let snapshot = core.takeSnapshotToStore() { disk.store(snapshot, core.terms) }
         try Self.storing { () throws(StorageError) in try disk.pump(now: now) }
         for outgoing in core.takeMessages() {

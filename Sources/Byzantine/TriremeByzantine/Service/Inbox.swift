@@ -116,11 +116,14 @@ final class Inbox: Sendable {
         }
     }
 
-    func takeLocalRequests() -> [Request] {
-        state.withLock { state in
-            Self.forget(state.local[...], &state)
-            state.taken += state.local
-            return exchange(&state.local, with: [])
+    func takeLocalRequests(withQueries: Bool) -> [Request] {
+        func waits(_ request: Request) -> Bool { if case .query = request.work { !withQueries } else { false } }
+        return state.withLock { state in
+            let taken: [Request] = state.local.filter { !waits($0) }
+            state.local.removeAll { !waits($0) }
+            Self.forget(taken[...], &state)
+            state.taken += taken
+            return taken
         }
     }
 

@@ -13,6 +13,7 @@ struct LaneTally {
 protocol ServiceRunner: AnyObject {
     /// By member.
     var tallies: [LaneTally] { get }
+    var replay: ReplayGuard { get set }
     /// Microseconds until a timer needs a batch.
     var idleTime: UInt64 { get }
     /// The state with which a new cluster begins: a backup's, or else the service's initial one.
@@ -23,6 +24,8 @@ protocol ServiceRunner: AnyObject {
     ///
     /// - Parameter flush: called before the first step.
     func execute(_ core: ByzantineCore, flush: () -> Void) throws(TriremeError) -> Bool
+    /// Gives ``replay`` the last state, before the member stops.
+    func end()
 }
 
 final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
@@ -43,6 +46,7 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
     /// Each start leaves a batch in the order. By that, a later start on an older copy of the directory knows what it is.
     private var hasGreeted: Bool = false
     private(set) var tallies: [LaneTally]
+    @exclusivity(unchecked) var replay: ReplayGuard = ReplayGuard()
 
     init(_ service: Service, wires: ServiceWires<Service>, _ shared: MemberShare) throws(TriremeError) {
         (self.shared, own) = (shared, OwnBatches(shared.inbox))
@@ -104,7 +108,7 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
 
     func execute(_ core: ByzantineCore, flush: () -> Void) throws(TriremeError) -> Bool {
         var end: UInt64?
-        defer { if end != nil { shared.events.publish() } }
+        defer { if end != nil, !replay.isProving { shared.events.publish() } }
         while let step = core.nextExecutionStep() {
             if end == nil { flush() }
             end = end ?? trm_monotonic_nanoseconds() + Self.turnNanoseconds
@@ -113,14 +117,23 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
             case .restore(let snapshot): try restore(snapshot)
             case .takeSnapshot:
                 core.noteSnapshot(try snapshot())
-                return true
+                if !replay.isProving { return true }
             }
             own.pass(block.cut[shared.setup.settings.me].mark)
-            if trm_monotonic_nanoseconds() > end ?? 0 { return true }
+            // A replay runs in one piece, so that nothing of a wrong one leaves this member.
+            if trm_monotonic_nanoseconds() > end ?? 0, !replay.isProving { return true }
         }
-        if core.isStateSound { for request in shared.inbox.takeLocalRequests() { answer(request, core) } }
+        guard core.isStateSound else {
+            replay.retract()
+            return false
+        }
+        // The rest of a damaged log comes from the others. A survivor's backup must not wait for that.
+        for request in shared.inbox.takeLocalRequests(withQueries: !replay.isProving) { answer(request, core) }
+        replay.rest(after: block.slot) { machine.digest }
         return false
     }
+
+    func end() { replay.end(after: block.slot) { machine.digest } }
 
     private func check(version: UInt64, of slot: UInt64, from oldest: UInt64) throws(TriremeError) {
         guard case let versions = shared.setup.settings.versions, version < oldest || version > versions.upperBound
@@ -134,6 +147,7 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
     private func restore(_ snapshot: Snapshot) throws(TriremeError) {
         let former = block.slot
         try load(snapshot)
+        replay.restart(slot: block.slot, time: block.time)
         if !snapshot.checkpoint.isFounding { shared.events.noteRestore(at: block.slot, from: former) }
     }
 
@@ -175,6 +189,7 @@ final class TypedRunner<Service: ReplicatedService>: ServiceRunner {
             tallies[member].refusedCommands += machine.refusedCommands - refused
             reply(to: requests, from: first, core)
         }
+        try replay.endSlot(block.slot, time: block.time) { machine.digest }
     }
 
     private func apply(_ batch: SignedBatch, isAwaited: Bool, publish: (borrowing EventWriter, _ commands: Int) -> Void)

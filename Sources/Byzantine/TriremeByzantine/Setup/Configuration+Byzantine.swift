@@ -39,7 +39,7 @@ extension Configuration {
         (taken.allowMemoryFileSystem, taken.feeds.eventBytes) = (allowMemoryFileSystem, feeds.eventBytes)
         taken.timeouts.suspicionMinMilliseconds = timeouts.suspicionMinMilliseconds
         (taken.refuseAfterMilliseconds, taken.acceptsLossyRestore) = (refuseAfterMilliseconds, acceptsLossyRestore)
-        taken.dscp = dscp
+        (taken.dscp, taken.acceptsReplayThroughSlot) = (dscp, acceptsReplayThroughSlot)
         // These say what it does anyway.
         (taken.dissemination, taken.encryption) = (dissemination, encryption == .require ? .require : nil)
         var name = Self.firstDifference(self, taken)

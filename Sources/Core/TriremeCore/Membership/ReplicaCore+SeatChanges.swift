@@ -91,7 +91,9 @@ extension ReplicaCore {
                 return true
             }
         }
-        return ShapeChange.pending(in: shape, ready: able.subtracting(outvoted)).map { take($0, able: able, in: &next) }
+        return ShapeChange.pending(in: shape, ready: able.subtracting(unfitStates)).map {
+            take($0, able: able, in: &next)
+        }
             ?? false
     }
 

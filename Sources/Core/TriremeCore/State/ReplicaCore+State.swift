@@ -35,7 +35,7 @@ extension ReplicaCore {
         w.leaveOut(&rotationChoice, as: RotationChoice(configuration.timing))
         w.leaveOut(&laneWatch, as: LaneWatch())
         w.leaveOut(&setbacks, as: Setbacks(configuration.timing))
-        w.leaveOut(&outvoted, as: MemberSet())
+        w.leaveOut(&unfitStates, as: MemberSet())
         executor.walk(&w)
         reports.walk(&w)
         w.leaveOut(&routes, as: VoteRoutes(configuration))

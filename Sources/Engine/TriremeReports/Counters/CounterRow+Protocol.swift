@@ -35,6 +35,9 @@ extension CounterRow {
         {
             $0.engine.malformedBatches
         },
+        CounterRow("resyncs", "Times that this replica has replaced a differing state by another member's.") {
+            $0.engine.resyncs
+        },
         CounterRow("ownBatchesInFlight", "Own batches that are not executed yet.", .gauge) { $0.ownInFlight },
         CounterRow("ownWindow", "Own batches that may be in flight now.", .gauge) {
             $0.ownWindow

@@ -14,9 +14,9 @@ package struct ReplayProof {
     /// The slot whose digest ends the proof; `nil` where there is nothing to prove.
     package var lastSlot: UInt64? { marks.last?.slot }
     /// The last mark of a replay that the operator has accepted.
-    private(set) var acceptedSlot: UInt64?
+    package private(set) var acceptedSlot: UInt64?
     /// A start repeats it in its own records, since the log may give up the earlier ones meanwhile ◆.
-    var lastMark: StateMark { marks.last ?? .void }
+    package var lastMark: StateMark { marks.last ?? .void }
 
     /// Takes the log's marks in their order. A mark takes back those of later slots. A start that does not begin with the last mark has
     /// waived its proof, so it takes back all ◆.

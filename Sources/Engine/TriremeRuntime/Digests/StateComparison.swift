@@ -76,8 +76,8 @@ package struct StateComparison {
     }
 
     /// Goes on with the doubt of an earlier start, and doubts a replay that was accepted through this slot.
-    mutating func resume(_ doubt: StoredDoubt, acceptedSlot: UInt64?) {
-        if voters.count > 1 { uncheckedSlot = acceptedSlot ?? 0 }
+    package mutating func resume(_ doubt: StoredDoubt, acceptedSlot: UInt64?) {
+        if voters.count > 1 { uncheckedSlot = acceptedSlot ?? (doubt.members.contains(ReplicaID(me)) ? doubt.slot : 0) }
         for member in doubt.members.intersection(voters).members where member != me {
             (members[member].disputedSlot, members[member].doubtedSlot) = (doubt.slot, doubt.slot)
         }
@@ -95,16 +95,18 @@ package struct StateComparison {
     }
 
     var hasDispute: Bool { verdict.differs || members.contains { $0.disputedSlot > 0 || $0.isOutvoted } }
-    /// The members whose states have differed, where no majority has agreed with this replica since.
-    var doubt: StoredDoubt {
-        var (slot, others): (UInt64, MemberSet) = (0, MemberSet())
+    /// The members whose states have differed, where no majority has agreed with this replica since. It is among them itself after an
+    /// accepted replay.
+    package var doubt: StoredDoubt {
+        var (slot, others): (UInt64, MemberSet) =
+            provenSlot < uncheckedSlot ? (uncheckedSlot, MemberSet([me])) : (0, MemberSet())
         for member in members.indices where members[member].doubtedSlot > provenSlot && !members[member].isOutvoted {
             slot = max(slot, members[member].doubtedSlot)
             others.insert(ReplicaID(member))
         }
         return StoredDoubt(slot: slot, members: others)
     }
-    package var doubtsState: Bool { provenSlot < uncheckedSlot || !doubt.members.isEmpty }
+    package var doubtsState: Bool { !doubt.members.isEmpty }
     /// The same for the events.
     package var doubtsEvents: Bool {
         members.contains { other in

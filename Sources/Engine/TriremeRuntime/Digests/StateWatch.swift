@@ -15,11 +15,7 @@ package struct StateWatch {
     private var pending: [(slot: UInt64, sessions: UInt64, purpose: Purpose)] = []
     private var dueAt: UInt64 = 0
     /// What the superblock says, or will say.
-    private var notedSlot: UInt64
-    private var notedDoubt: StoredDoubt
     private var isCopyNoted: Bool
-    /// Whether this start's snapshot, and so the feeds before it, are from after an earlier start was outvoted.
-    private let isSnapshotOutvoted: Bool
     /// The newest digest, for the counters.
     private(set) var latest: UInt64 = 0
     private var ofSnapshot: UInt64?
@@ -27,8 +23,8 @@ package struct StateWatch {
     private var marker: StateMarker
     /// Set where the replay has not proved itself.
     private(set) var failure: EngineFailure?
-    private(set) var repair: SelfRepair?
-    private var (stateDoubt, eventDoubt): (Doubt, Doubt) = (Doubt(), Doubt())
+    private var repair: SelfRepair?
+    private var standing: StateStanding
 
     /// `divergedSlot`, `origin` and `doubt` are as the superblock has them.
     package init(
@@ -39,34 +35,26 @@ package struct StateWatch {
         repair = settings.refusesWhenDiverged ? settings.selfRepair : nil
         self.application = application
         self.settings = settings
-        (notedSlot, notedDoubt, isCopyNoted) = (divergedSlot, doubt, origin.isCopy)
-        isSnapshotOutvoted = divergedSlot > 0 && origin.slot >= divergedSlot && !origin.isCopy
+        isCopyNoted = origin.isCopy
         comparison = StateComparison(
             members: members, me: settings.core.me, start: settings.generation,
             divergedSlot: divergedSlot, origin: origin)
         comparison.resume(doubt, acceptedSlot: proof.acceptedSlot)
-        stateDoubt = Doubt(isFirm: comparison.doubtsState)
+        standing = StateStanding(comparison, stored: doubt, refuses: settings.refusesWhenDiverged)
         pending.reserveCapacity(16)
     }
 
     /// The replica has got its generation, before it has told a digest.
     mutating func join(as generation: Generation) { comparison.join(as: generation) }
 
-    /// Whether this replica refuses clients ◆.
-    var isRefusing: Bool {
-        settings.refusesWhenDiverged && (comparison.verdict.differs || stateDoubt.isFirm || repair?.isActive == true)
-    }
+    var isRepairing: Bool { repair?.isActive == true }
+    var isRefusing: Bool { standing.isRefusing(comparison, isRepairing: isRepairing) }
     var refusesAsOutvoted: Bool { settings.refusesWhenDiverged && comparison.verdict.differs }
     /// Whether the replay has yet to prove itself. Nothing of this state may leave the replica meanwhile, or reach a snapshot ◆.
     var isProving: Bool { proof.lastSlot != nil }
     /// Whether execution has to wait after this slot for the digest that ends the proof.
     func awaitsProof(after slot: UInt64) -> Bool { slot >= proof.lastSlot ?? .max }
-    var trust: StateTrust {
-        if refusesAsOutvoted, isSnapshotOutvoted { return .outvoted }
-        // Otherwise the verdict of an earlier start is only a doubt, since the replay may have corrected the state and its events.
-        if isRefusing { return comparison.majority.isEmpty ? .doubted : .outvoted }
-        return isProving ? .unproven : settings.refusesWhenDiverged && eventDoubt.isFirm ? .doubted : .sound
-    }
+    var trust: StateTrust { standing.trust(comparison, isRepairing: isRepairing, isProving: isProving) }
 
     // MARK: Own digests
 
@@ -106,7 +94,8 @@ package struct StateWatch {
         comparison.replaceOwnState(slot: slot)
         isCopyNoted = true
         proof.waive(through: slot)
-        (marker, stateDoubt, eventDoubt) = (StateMarker(restoredSlot: slot, proven: proof.lastMark), Doubt(), Doubt())
+        marker = StateMarker(restoredSlot: slot, proven: proof.lastMark)
+        standing.forgetDoubts()
     }
     /// Execution passes over lost commands, on the operator's word.
     mutating func waiveProof() {
@@ -159,10 +148,22 @@ package struct StateWatch {
 
     // MARK: The others
 
-    func outvoted(among members: MemberSet) -> MemberSet {
-        var outvoted = MemberSet()
-        for member in members where comparison.isOutvoted(member.index) { outvoted.insert(member) }
-        return outvoted
+    /// The members that must not become voters now.
+    func unfit(in core: borrowing ReplicaCore) -> MemberSet {
+        let membership: ActiveMembership = core.membership
+        // A second voter with another state would leave no majority, and both would refuse their clients. So its state has to be equal first.
+        let needsProof: Bool =
+            membership.stateVoters == MemberSet([settings.core.me.index]) && settings.core.timing.readingNanoseconds > 0
+        var unfit: MemberSet = MemberSet()
+        for member in membership.others {
+            let found: Comparison = comparison[member.index]
+            // Its replay may be equal at first, and differ before it has caught up.
+            let isUnproven: Bool =
+                !membership.stateless.contains(member)
+                && (found.differs || found.lastEqualSlot < max(1, core.epochs.current.slot))
+            if comparison.isOutvoted(member.index) || needsProof && isUnproven { unfit.insert(member) }
+        }
+        return unfit
     }
 
     mutating func receive(_ body: UnsafeRawBufferPointer, from member: ReplicaID) {
@@ -177,11 +178,6 @@ package struct StateWatch {
         now: UInt64, slot: UInt64?, core: borrowing ReplicaCore, log: inout Log<Device>, network: inout Wire
     ) {
         collect()
-        let diverged = comparison.verdict.firstUnequalSlot
-        if diverged != notedSlot, log.device.isDurable {
-            notedSlot = diverged
-            log.note(divergedSlot: diverged)
-        }
         // A snapshot that is being written may be another copy ◆.
         if isCopyNoted, !comparison.mayBeCopy(settings.core.me.index), !log.isWritingSnapshot, slot != nil {
             isCopyNoted = false
@@ -190,15 +186,9 @@ package struct StateWatch {
         let interval = settings.core.timing.readingNanoseconds
         comparison.follow(voters: core.membership.stateVoters, among: core.membership.all)
         guard !settings.core.isWitness else { return }
-        stateDoubt.review(exists: comparison.doubtsState, now: now, delay: 3 * interval)
-        eventDoubt.review(exists: comparison.doubtsEvents, now: now, delay: 3 * interval)
-        if case let doubt = stateDoubt.isFirm ? comparison.doubt : StoredDoubt(), doubt != notedDoubt,
-            log.device.isDurable
-        {
-            notedDoubt = doubt
-            log.note(doubt)
-        }
-        marker.follow(provenSlot: comparison.provenSlot, isDoubted: stateDoubt.isFirm)
+        standing.review(comparison, now: now, delay: 3 * interval)
+        if log.device.isDurable { standing.store(comparison, in: &log) }
+        marker.follow(provenSlot: comparison.provenSlot, isDoubted: standing.isDoubted)
         defer { if log.device.isDurable { marker.store(notedSlot: core.learner.noted, in: &log) } }
         guard now >= dueAt, interval > 0, core.recalling.isProven, core.versions.level >= Versions.digestLevel else {
             return
@@ -242,6 +232,8 @@ package struct StateWatch {
         return donors
     }
     mutating func followResync(now: UInt64, fetched: UInt64?, core: inout ReplicaCore, tally: inout Tally) {
+        let before: UInt64 = resync.counts.done
         if let line = resync.turn(now: now, fetched: fetched, comparison: comparison, core: &core) { tally.note(line) }
+        tally.counters.resyncs += resync.counts.done - before
     }
 }

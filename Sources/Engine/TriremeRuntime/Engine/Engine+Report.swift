@@ -121,7 +121,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         (report.awaitedMembers, report.faultyLinks) = (brake.awaited, slowLinks.faulty)
         (report.isInDoubt, report.hasHistory) = (core.recalling.isInDoubt, search == nil)
         report.knowsMajority = isOutvoted
-        (report.isRefusing, report.isRepairing) = (states.isRefusing, states.repair?.isActive == true)
+        (report.isRefusing, report.isRepairing) = (states.isRefusing, states.isRepairing)
         report.isProving = states.isProving
         report.resyncs = states.resync.counts
         if executedSlot >= reporting.target {

@@ -89,7 +89,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         considerReadmission()
         if failure == nil { states.turn(now: now, slot: wholeSlot, core: core, log: &log, network: &network) }
         if !core.membership.all.isSubset(of: core.membership.acceptors) {
-            core.note(.outvoted(states.outvoted(among: core.membership.all)))
+            core.note(.unfitStates(states.unfit(in: core)))
         }
         core.note(
             .hasSnapshot(

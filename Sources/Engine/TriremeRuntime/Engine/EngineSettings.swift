@@ -164,6 +164,8 @@ public struct EngineCounters: Sendable {
     public var compressionSavedBytes: UInt64 = 0
     /// Compressed batches that were passed over, since they do not expand.
     public var malformedBatches: UInt64 = 0
+    /// Times that this replica has replaced a differing state by another member's.
+    public var resyncs: UInt64 = 0
     /// Of batches that came from others, duplicates included.
     public var receivedPayloadBytes: UInt64 = 0
     public var executedBatches: UInt64 = 0

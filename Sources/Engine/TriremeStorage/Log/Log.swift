@@ -167,6 +167,8 @@ public struct Log<Device: StorageDevice & ~Copyable>: ~Copyable {
     public mutating func countItem() -> Bool { stream.count(bytes: 0) }
     /// The next record that is no batch carries this mark. An idle log then wants vouching.
     public mutating func note(_ mark: StateMark) { stream.stateMark = mark }
+    /// Appends an empty record with that mark, for a busy log that has only batches. Returns whether it could.
+    package mutating func appendMark() -> Bool { stream.appendMark() }
     /// Whether the log fell idle and its last record is not yet vouched for.
     public var wantsVouching: Bool { stream.wantsVouching }
     /// Appends an empty record that vouches for all before it (PROTOCOL §1), if one is wanted. No index.

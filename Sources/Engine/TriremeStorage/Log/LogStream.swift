@@ -198,6 +198,7 @@ struct LogStream: ~Copyable {
     /// Whether an idle log needs an empty record: for a new ``stateMark``, or for a low-water mark that covers its last content.
     var wantsVouching: Bool { isKept && isIdle && failure == nil && (markWritten < contentEnd || isStateMarkNew) }
     mutating func vouch() -> Bool { wantsVouching && pushPage(.empty) }
+    mutating func appendMark() -> Bool { isKept && failure == nil && pushPage(.empty) }
 
     /// Appends a record of one page of the log's own.
     private mutating func pushPage(_ kind: RecordKind) -> Bool {

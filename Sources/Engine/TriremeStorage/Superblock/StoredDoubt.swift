@@ -6,7 +6,7 @@ package struct StoredDoubt: Equatable, Sendable {
 
     /// The states have differed after this slot. A replay may find them equal before it.
     package let slot: UInt64
-    /// Whose states have differed from this replica's; empty where there is no doubt.
+    /// Whose states have differed from this replica's; empty where there is no doubt. The replica itself stands for an accepted replay.
     package let members: MemberSet
 
     package init(slot: UInt64 = 0, members: MemberSet = MemberSet()) { (self.slot, self.members) = (slot, members) }

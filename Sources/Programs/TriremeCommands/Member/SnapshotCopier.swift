@@ -23,6 +23,7 @@ struct SnapshotCopier {
         _ = try wait(for: "snapshot-taken \(request)", at: replica, "waiting for the replica's snapshot")
         // The replica may have found meanwhile that it lacks held events.
         if !request.hasPrefix("image ") { try checkIsCurrent(replica) }
+        if !allowsStale { try awaitComparison(at: replica) }
         // An earlier release does not know the question.
         if let dispute = try? replica.ask("dispute"), dispute != "no" {
             Terminal.complain(
@@ -52,6 +53,17 @@ struct SnapshotCopier {
         guard !allowsStale, let barrier = try beginBarrier(replica) else { return }
         _ = try wait(
             for: "barrier-passed \(barrier)", at: replica, "waiting for a quorum, and for the replica to catch up")
+    }
+
+    private func awaitComparison(at replica: any ReplicaLink) throws {
+        let ticket: String
+        do { ticket = try replica.ask("comparison") } catch {
+            guard error.isCaused(by: .requestUnknown) else { throw error }
+            return
+        }
+        let answer: String = try wait(
+            for: "compared \(ticket)", at: replica, "waiting for the members to compare their states")
+        if answer != "yes" { Terminal.complain("trireme backup: \(answer)") }
     }
 
     /// `nil` where the replica runs an earlier release, which has no barrier. It has to be ready instead.

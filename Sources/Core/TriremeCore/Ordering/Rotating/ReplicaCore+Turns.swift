@@ -142,7 +142,7 @@ extension ReplicaCore {
 
     /// Versions and members change in classic rounds. Empty turns would also keep a distant member too many slots behind for its promotion.
     private var awaitsChange: Bool {
-        let joining = epochs.current.shape?.joining.subtracting(outvoted) ?? MemberSet()
+        let joining = epochs.current.shape?.joining.subtracting(unfitStates) ?? MemberSet()
         return hasConfiguration || epochs.wish != nil
             || membership.others.contains {
                 isPresent($0) && (joining.contains($0) || status(of: $0).pointee.flags.contains(.hasForgotten))
