@@ -44,6 +44,56 @@ import TriremeKeyValue
         #expect(store.digest == other.digest && store.usedBytes == other.usedBytes)
     }
 
+    /// Version 8 writes the strings first. A store that stays there is the model, and one that got each value by SET has the digest.
+    @Test(arguments: 1...4 as ClosedRange<UInt64>) func stringsInBlocksBehaveAsOthersDo(seed: UInt64) throws {
+        var random = Xorshift(state: 1 << 46 | seed)
+        var store = KeyValueStore()
+        var model = KeyValueStore()
+        let keys: [[UInt8]] = [1, 2, 9, 3_000].map { [UInt8](repeating: 107, count: $0) }
+        func pick<Value>(_ values: [Value]) -> Value { values[Int(random.next() % UInt64(values.count))] }
+        func change(_ store: inout KeyValueStore, version: Int) {
+            let part = (0..<pick([1, 2_048, 8_192, 8_193, 10_200, 12_000])).map {
+                UInt8(truncatingIfNeeded: $0 &* 7 &+ Int(seed))
+            }
+            let key = pick(keys)
+            let command = pick([
+                encode(.set, bytes: [key, part]), encode(.setUntil, bytes: [key, part, bytes(50)]),
+                encode(.append, bytes: [key, part]), encode(.append, bytes: [key, [9]]),
+                encode(.overwrite, bytes: [key, bytes(Int64(random.next() % 20_000)), part]),
+                encode(.rename, bytes: [key, pick(keys)]), encode(.rename, bytes: [key, pick(keys)]),
+                encode(.expire, bytes: [key, bytes(70)]), encode(.persist, bytes: [key]), encode(.get, bytes: [key]),
+            ])
+            #expect(store.runBytes([command], version: version) == model.runBytes([command], version: 8))
+            while store.tidy() {}
+        }
+        for _ in 0..<30 { change(&store, version: 8) }
+        for _ in 0..<60 {
+            let digest = store.digest
+            let bytes = try store.snapshotInPieces(version: 9, budgetBytes: 9_000) { change(&$0, version: 9) }
+            #expect(try KeyValueStore(restoring: bytes, pieceBytes: 1 << 20).digest == digest)
+        }
+        #expect(store.usedBytes == model.usedBytes && store.count == model.count)
+        var fresh = KeyValueStore()
+        for key in keys {
+            #expect(store.runBytes([encode(.get, bytes: [key])]) == model.runBytes([encode(.get, bytes: [key])]))
+            let value = key.withUnsafeBytes { store.memory(of: $0).map(Array.init) } ?? []
+            _ = fresh.run(encode(.set, bytes: [key, value + [1]]), version: 9)
+            _ = store.run([encode(.persist, bytes: [key]), encode(.append, bytes: [key, [1]])], version: 9)
+        }
+        #expect(store.digest == fresh.digest)
+    }
+
+    @Test func aRenamedStringStaysWhereItIs() {
+        var store = KeyValueStore()
+        func address(_ key: String) -> UnsafeRawPointer? {
+            Array(key.utf8).withUnsafeBytes { store.memory(of: $0)?.baseAddress }
+        }
+        _ = store.run(overwrite(1_000_000, [1]), version: 9)
+        let before = address("k")
+        #expect(store.run(encode(.rename, ["k", "a longer key"]), version: 9) == "+OK\r\n")
+        #expect(before != nil && address("a longer key") == before && address("k") == nil)
+    }
+
     @Test func aSnapshotKeepsALargeValueThatChanges() throws {
         var store = KeyValueStore()
         _ = store.run(overwrite(5 << 20, [1]), version: 4)

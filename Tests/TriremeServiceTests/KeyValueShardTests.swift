@@ -110,6 +110,15 @@ import TriremeKeyValue
 
     // MARK: Moves
 
+    @Test func aStringInBlocksMovesInTheFormThatAnOlderShardKnows() throws {
+        let (value, model) = (String(repeating: "v", count: 9_000), HandShard())
+        shards[0].version = 9
+        for shard in [shards[0], model] { shard.run(.setUntil, ["bar", value], amount: 60_000) }
+        #expect(shards[0].machine.store.digest != model.machine.store.digest)
+        try finish(try freeze(["bar"]))
+        #expect(shards[1].machine.store.digest == model.machine.store.digest)
+    }
+
     @Test(arguments: [true, false]) func everyKindOfKeyMovesAndTheOthersStay(restarts: Bool) throws {
         let source = shards[0]
         for number in 0..<3_000 { source.run(.set, ["{hello}\(number)", "stays"]) }

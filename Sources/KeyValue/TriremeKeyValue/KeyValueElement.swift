@@ -9,10 +9,16 @@ enum KeyValueElement {
 
     /// A record that is not a large hash.
     @inline(__always)
-    static func emit<E>(_ record: KeyValueRecord, _ body: (UnsafeRawBufferPointer) throws(E) -> Void) throws(E) {
-        try emit(UInt64(record.keyBytes) | UInt64(record.valueWord) << 32, body)
-        // The value follows the key, and a deadline follows the value.
-        try body(UnsafeRawBufferPointer(start: record.keyStart, count: record.bytesInSnapshots))
+    static func emit<E>(
+        _ record: KeyValueRecord, without omitted: KeyValueForm = [], _ body: (UnsafeRawBufferPointer) throws(E) -> Void
+    ) throws(E) {
+        try emit(UInt64(record.keyBytes) | UInt64(record.valueWord & ~omitted.rawValue) << 32, body)
+        // A deadline follows the value.
+        guard record.form.contains(.inBlocks) else {
+            return try body(UnsafeRawBufferPointer(start: record.keyStart, count: record.bytesInSnapshots))
+        }
+        try body(record.key)
+        try body(UnsafeRawBufferPointer(start: record.valueStart, count: record.bytesInSnapshots - record.keyBytes))
     }
     /// The record of a large hash. Its fields come later.
     static func emit<E>(

@@ -18,7 +18,7 @@ package struct KeyValueLimits: Sendable, Equatable {
     package init() {}
 
     /// Of the state machine (``KeyValueStore/newestVersion``).
-    static let newestVersion = 8
+    static let newestVersion = 9
 
     func valueBytes(version: Int) -> Int {
         version < 2 ? valueBytes : max(valueBytes, grownValueBytes, version < 4 ? 0 : largeValueBytes)

@@ -3,13 +3,16 @@
 /// What a record is besides a string under a key.
 struct KeyValueForm: OptionSet {
     let rawValue: UInt32
+    /// A long string whose digest does not need its key hashed in (``KeyValueStringDigest``). Its key lies at the end of its piece.
+    /// So RENAME neither reads nor moves the value.
+    static let inBlocks = Self(rawValue: 1 << 27)
     /// The value is that of a hash (``KeyValueFields``).
     static let hash = Self(rawValue: 1 << 28)
     /// Together with `hash`: the value is the address of a ``KeyValueLargeHash``.
     static let large = Self(rawValue: 1 << 29)
     /// A deadline stands behind the value.
     static let expires = Self(rawValue: 1 << 31)
-    static let all: Self = [.hash, .large, .expires]
+    static let all: Self = [.inBlocks, .hash, .large, .expires]
 }
 
 /// A view of a record:
@@ -17,16 +20,16 @@ struct KeyValueForm: OptionSet {
 ///     +0   u64  the record's part of the state's digest
 ///     +8   u17  bytes of the key
 ///          u15  mark: which snapshot it has gone into, or came after (``KeyValueCursor``)
-///     +12  u28  bytes of the value
-///          u4   form
-///     +16  the key, then the value
+///     +12  u27  bytes of the value
+///          u5   form
+///     +16  the key, unless the value is in blocks; then the value
 ///      …   where it expires: u64 the last millisecond of its life, u64 its place among the deadlines (``KeyValueDeadlines``)
 struct KeyValueRecord {
     static let headerBytes = 16
     /// Most bytes of a key, and the highest mark.
     static let keyBytesMaximum = 1 << 17 - 1
     static let markMaximum: UInt16 = 0x7FFF
-    private static let lengthMask: UInt32 = 0x0FFF_FFFF
+    private static let lengthMask: UInt32 = 0x07FF_FFFF
 
     let base: UnsafeMutableRawPointer
 
@@ -62,8 +65,15 @@ struct KeyValueRecord {
         return KeyValueForm.all.isSuperset(of: form) ? (Int(word & lengthMask), form) : nil
     }
 
-    @inline(__always) var keyStart: UnsafeMutableRawPointer { base + Self.headerBytes }
-    @inline(__always) var valueStart: UnsafeMutableRawPointer { base + (Self.headerBytes &+ keyBytes) }
+    @inline(__always) var keyStart: UnsafeMutableRawPointer {
+        _slowPath(form.contains(.inBlocks)) ? keyAtEnd : base + Self.headerBytes
+    }
+    @inline(never) private var keyAtEnd: UnsafeMutableRawPointer {
+        base + (KeyValueArena.pieceBytes(sizeClass) - keyBytes)
+    }
+    @inline(__always) var valueStart: UnsafeMutableRawPointer {
+        base + (Self.headerBytes &+ (form.contains(.inBlocks) ? 0 : keyBytes))
+    }
     @inline(__always) var key: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: keyStart, count: keyBytes) }
     @inline(__always) var value: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: valueStart, count: valueBytes) }
     @inline(__always) var sizeClass: Int { Self.sizeClass(keyBytes, valueBytes, form) }
@@ -71,6 +81,16 @@ struct KeyValueRecord {
     @inline(__always) static func sizeClass(_ keyBytes: Int, _ valueBytes: Int, _ form: KeyValueForm) -> Int {
         KeyValueArena.sizeClass(
             headerBytes &+ keyBytes &+ valueBytes &+ (form.contains(.expires) ? deadlineBytes : 0))
+    }
+
+    /// Whether a key of this length needs a piece of the same size.
+    func fits(keyBytes: Int) -> Bool { Self.sizeClass(keyBytes, valueBytes, form) == sizeClass }
+    /// Takes the header and the key of another record, and what fits of its value.
+    func fill(from old: KeyValueRecord, valueBytes: Int, _ form: KeyValueForm) {
+        base.copyMemory(from: old.base, byteCount: Self.headerBytes)
+        setValue(bytes: valueBytes, form)
+        keyStart.copyMemory(from: old.keyStart, byteCount: keyBytes)
+        valueStart.copyMemory(from: old.valueStart, byteCount: min(old.valueBytes, valueBytes))
     }
 
     /// Whether versions 2 and 3 have a record for a key and a value, also with a deadline.

@@ -72,8 +72,18 @@ extension KeyValueStore {
         _ key: UnsafeRawBufferPointer, _ hash: UInt64, _ value: UnsafeRawBufferPointer, _ place: KeyValueTable.Place?,
         deadline: UInt64 = 0, isHash: Bool = false
     ) {
-        var form: KeyValueForm = deadline == 0 ? [] : .expires
-        if isHash { form.insert(.hash) }
+        store(key, hash, value, place, deadline: deadline, isHash ? .hash : form(ofString: value.count))
+    }
+    @inline(__always)
+    func form(ofString bytes: Int) -> KeyValueForm {
+        bytes > KeyValueStringDigest.shortBytesMaximum && version >= KeyValueStringDigest.blocksVersion ? .inBlocks : []
+    }
+    @inline(__always)
+    mutating func store(
+        _ key: UnsafeRawBufferPointer, _ hash: UInt64, _ value: UnsafeRawBufferPointer, _ place: KeyValueTable.Place?,
+        deadline: UInt64, _ kind: KeyValueForm
+    ) {
+        let form: KeyValueForm = deadline == 0 ? kind : kind.union(.expires)
         let hadDeadline = place?.record.form.contains(.expires) ?? false
         let record: KeyValueRecord
         if let place {
@@ -91,6 +101,14 @@ extension KeyValueStore {
         _ key: UnsafeRawBufferPointer, _ hash: UInt64, valueBytes: Int, _ form: KeyValueForm
     ) -> KeyValueRecord {
         let record = KeyValueRecord(arena.allocate(KeyValueRecord.sizeClass(key.count, valueBytes, form)))
+        list(record, key, hash, valueBytes: valueBytes, form)
+        return record
+    }
+    /// Makes a piece the record of a key.
+    @inline(__always)
+    mutating func list(
+        _ record: KeyValueRecord, _ key: UnsafeRawBufferPointer, _ hash: UInt64, valueBytes: Int, _ form: KeyValueForm
+    ) {
         record.setKeyBytes(key.count, mark: cursor.mark)
         record.setValue(bytes: valueBytes, form)
         UnsafeMutableRawBufferPointer(start: record.keyStart, count: key.count).copyMemory(from: key)
@@ -100,7 +118,6 @@ extension KeyValueStore {
         watches.noteWrite(hash)
         sizes?.change(hash, from: 0, to: KeyValueArena.pieceBytes(record.sizeClass))
         table.insert(record, hash)
-        return record
     }
 
     /// Gives a record room for a value of another length or form; what fits of the old value stays, and so does a deadline if the form has one.
@@ -124,11 +141,10 @@ extension KeyValueStore {
             rangeSizes.change(KeyRange.of(old.key), keys: 0, bytes: more)
             if !form.contains(.large), let large = old.large { discard(large) }
         }
-        if oldClass != newClass {
+        if oldClass != newClass || form.contains(.inBlocks) != old.form.contains(.inBlocks) {
             sizes?.change(hash, from: KeyValueArena.pieceBytes(oldClass), to: KeyValueArena.pieceBytes(newClass))
             record = KeyValueRecord(arena.allocate(newClass))
-            record.base.copyMemory(
-                from: old.base, byteCount: KeyValueRecord.headerBytes + old.keyBytes + min(old.valueBytes, valueBytes))
+            record.fill(from: old, valueBytes: valueBytes, form)
             table.replace(place, record, hash)
             arena.deallocate(old.base, oldClass)
         }
@@ -148,6 +164,13 @@ extension KeyValueStore {
     }
 
     mutating func remove(_ place: KeyValueTable.Place, _ hash: UInt64) {
+        let record: KeyValueRecord = place.record
+        unlist(place, hash)
+        arena.deallocate(record.base, record.sizeClass)
+    }
+    /// Removes a record, and leaves its piece to the caller.
+    @inline(__always)
+    mutating func unlist(_ place: KeyValueTable.Place, _ hash: UInt64) {
         let record = place.record
         preserve(record)
         sum &-= record.digest
@@ -158,7 +181,6 @@ extension KeyValueStore {
         if record.form.contains(.expires) { deadlines.remove(at: record.deadlinePlace) }
         if let large = record.large { discard(large) }
         table.remove(place, hash)
-        arena.deallocate(record.base, record.sizeClass)
     }
     /// Returns whether the key was there.
     mutating func remove(_ key: UnsafeRawBufferPointer) -> Bool {
@@ -197,11 +219,11 @@ extension KeyValueStore {
     }
     @inline(__always)
     static func digest(of record: KeyValueRecord, _ hash: UInt64) -> UInt64 {
-        guard !record.form.isEmpty else { return KeyValueStringDigest.of(record.value, hash) }
+        guard !record.form.isEmpty else { return KeyValueStringDigest.of(record.value, hash, []) }
         let value =
             record.form.contains(.hash)
             ? record.large?.digest(hash) ?? KeyValueFields(record.value).digest(hash)
-            : KeyValueStringDigest.of(record.value, hash)
+            : KeyValueStringDigest.of(record.value, hash, record.form)
         return value &+ digest(ofDeadline: record.deadlineIfAny, hash)
     }
     /// A deadline's part of its record's digest.

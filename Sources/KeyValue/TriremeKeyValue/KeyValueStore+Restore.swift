@@ -60,6 +60,7 @@ extension KeyValueStore {
     private mutating func readRecord(_ reader: inout SnapshotReader, keyBytes: Int, word: UInt32) throws -> Bool {
         let known: KeyValueForm = restoring.format < 2 ? [] : restoring.format < 3 ? [.hash, .expires] : .all
         guard let (valueBytes, form) = KeyValueRecord.value(word), known.isSuperset(of: form),
+            !form.contains([.hash, .inBlocks]),
             !form.contains(.large) || form.contains(.hash) && valueBytes == KeyValueElement.largeValueBytes
         else { throw SnapshotError.malformed("a value of a form that this binary does not know") }
         guard restoring.left > 0 else { throw SnapshotError.malformed("more keys than it names") }
@@ -115,7 +116,7 @@ extension KeyValueStore {
             ? UInt64(littleEndian: record.loadUnaligned(fromByteOffset: keyBytes + valueBytes, as: UInt64.self)) : 0
         guard deadline != 0 || !form.contains(.expires) else { throw SnapshotError.malformed("a deadline of 0") }
         guard form.contains(.large) else {
-            return store(key, hash, value, nil, deadline: deadline, isHash: form.contains(.hash))
+            return store(key, hash, value, nil, deadline: deadline, form)
         }
         let number = UInt64(bitPattern: KeyValueCommand.number(value))
         let fields = UInt64(bitPattern: KeyValueCommand.number(value, at: 8))

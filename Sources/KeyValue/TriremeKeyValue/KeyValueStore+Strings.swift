@@ -21,19 +21,20 @@ extension KeyValueStore {
         let deadline = command.flags.contains(.keepDeadline) ? place?.record.deadlineIfAny ?? 0 : 0
         set(command, hash, place, deadline: deadline, &replies)
     }
-    /// The usual SET: it has no options, and its value fits the piece of a string without a deadline. Returns false, and changes nothing, for
+    /// The usual SET: it has no options, and its short value fits the piece of a string without a deadline. Returns false, and changes nothing, for
     /// any other.
     @inline(__always)
     mutating func setInPlace(_ command: KeyValueCommand, _ hash: UInt64) -> Bool {
         let (key, value) = (command.first, command.second)
         guard let record = table.find(key, hash)?.record, record.form.isEmpty,
             record.sizeClass == KeyValueRecord.sizeClass(key.count, value.count, []),
-            key.count <= limits.keyBytes, value.count <= valueBytesMaximum, usedBytes <= limits.memoryBytes
+            key.count <= limits.keyBytes, value.count <= KeyValueStringDigest.shortBytesMaximum,
+            value.count <= valueBytesMaximum, usedBytes <= limits.memoryBytes
         else { return false }
         preserve(record)
         note(.key, key)
         watches.noteWrite(hash)
-        let digest = KeyValueStringDigest.of(value, hash)
+        let digest = KeyValueStringDigest.of(value, hash, [])
         sum &+= digest &- record.digest
         record.digest = digest
         record.setValue(bytes: value.count, [])
@@ -148,7 +149,7 @@ extension KeyValueStore {
         if let place {
             write(part, at: offset, place, hash)
         } else {
-            let record = create(key, hash, valueBytes: length, [])
+            let record = create(key, hash, valueBytes: length, form(ofString: length))
             Self.fill(record, from: 0, part, at: offset)
             seal(record, hash)
         }
@@ -160,15 +161,31 @@ extension KeyValueStore {
     ) {
         let old = place.record.valueBytes
         let changed = min(old, offset)..<offset + part.count
+        let length: Int = max(old, changed.upperBound)
+        let form: KeyValueForm = place.record.form.union(form(ofString: length))
         let rest =
-            old > KeyValueStringDigest.wholeBytesMaximum
-            ? place.record.digest &- KeyValueStringDigest.ofBlocks(place.record.value, touching: changed, hash) : nil
+            form == place.record.form && KeyValueStringDigest.hasBlocks(old, form)
+            ? place.record.digest &- KeyValueStringDigest.ofBlocks(place.record.value, touching: changed, hash, form)
+            : nil
         let isLong = old >= KeyValueChange.longBytes
         if isLong { withUnsafeBytes(of: (offset, changed.upperBound)) { note(.bytes, place.record.key, $0) } }
-        let record = resize(place, hash, valueBytes: max(old, changed.upperBound), place.record.form, isNoted: isLong)
+        let record = resize(place, hash, valueBytes: length, form, isNoted: isLong)
         Self.fill(record, from: old, part, at: offset)
         guard let rest else { return seal(record, hash) }
-        record.digest = rest &+ KeyValueStringDigest.ofBlocks(record.value, touching: changed, hash)
+        record.digest = rest &+ KeyValueStringDigest.ofBlocks(record.value, touching: changed, hash, form)
+        sum &+= record.digest
+    }
+    /// Gives a string in blocks a key that is free, and leaves its value where it is. Its piece has to be the right one for that key too.
+    mutating func rename(_ place: KeyValueTable.Place, _ hash: UInt64, to key: UnsafeRawBufferPointer) {
+        let (record, newHash): (KeyValueRecord, UInt64) = (place.record, self.hash(key))
+        assert(record.form.contains(.inBlocks) && record.fits(keyBytes: key.count))
+        let deadline: UInt64 = record.deadlineIfAny
+        let value: UInt64 = record.digest &- Self.digest(ofDeadline: deadline, hash)
+        unlist(place, hash)
+        list(record, key, newHash, valueBytes: record.valueBytes, record.form)
+        if deadline != 0 { schedule(record, newHash, deadline, isScheduled: false) }
+        record.digest =
+            KeyValueStringDigest.renaming(value, from: hash, to: newHash) &+ Self.digest(ofDeadline: deadline, newHash)
         sum &+= record.digest
     }
     /// Zeros fill the gap between the old end and the offset.

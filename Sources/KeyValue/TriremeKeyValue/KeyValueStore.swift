@@ -72,6 +72,7 @@ package struct KeyValueStore: StateMachine, ~Copyable {
     package var reservedBytes: Int { arena.reservedBytes + fieldMemory.reservedBytes }
     /// Version 2 has deadlines, transactions, hashes, and longer values. Version 3 has SET IFEQ, and counts a field that one HSET names twice once.
     /// Version 4 has the timer, large hashes, and values of 16 MiB. Version 8 has ``KeyValueWatches``. Versions 5 to 7 add only to ``KeyValueShard``.
+    /// Version 9 has ``KeyValueForm/inBlocks``.
     package var newestVersion: Int { KeyValueLimits.newestVersion }
 
     package mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {

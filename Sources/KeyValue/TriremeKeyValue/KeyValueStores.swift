@@ -137,15 +137,27 @@ struct KeyValueStores {
             _ = new.pointee.create(to, new.pointee.hash(to), taken, deadline: deadline)
         } else if !bytesAreEqual(from, to) {
             guard new.pointee.admit(to, record.valueBytes, nil, &replies) else { return }
-            let (deadline, isHash) = (record.deadlineIfAny, record.form.contains(.hash))
-            // The new record may take the old one's place.
-            withUnsafeTemporaryAllocation(byteCount: record.valueBytes, alignment: 8) { copy in
-                copy.copyMemory(from: record.value)
-                _ = old.pointee.remove(from)
-                new.pointee.put(to, UnsafeRawBufferPointer(copy), deadline: deadline, isHash: isHash)
-            }
+            moveValue(of: record, from: from, to: to)
         }
         if isUnlessTaken { replies.append(integer: 1) } else { replies.append("+OK\r\n") }
+    }
+    private func moveValue(of record: KeyValueRecord, from: UnsafeRawBufferPointer, to: UnsafeRawBufferPointer) {
+        let (old, new) = (self[from], self[to])
+        if old == new, record.form.contains(.inBlocks), record.fits(keyBytes: to.count) {
+            _ = old.pointee.remove(to)
+            let hash: UInt64 = old.pointee.hash(from)
+            guard let place = old.pointee.table.find(from, hash) else {
+                preconditionFailure("a key went with another one")
+            }
+            return old.pointee.rename(place, hash, to: to)
+        }
+        let (deadline, isHash) = (record.deadlineIfAny, record.form.contains(.hash))
+        // The new record may take the old one's place.
+        withUnsafeTemporaryAllocation(byteCount: record.valueBytes, alignment: 8) { copy in
+            copy.copyMemory(from: record.value)
+            _ = old.pointee.remove(from)
+            new.pointee.put(to, UnsafeRawBufferPointer(copy), deadline: deadline, isHash: isHash)
+        }
     }
 }
 

@@ -90,7 +90,7 @@ extension KeyValueContents {
         let least = records.reduce(0) { $0 + $1.bytesInSnapshots + ($1.large?.usedBytes ?? 0) / 8 }
         guard least <= bytesMaximum else { throw .tooLarge }
         var writer = SnapshotWriter(capacity: least + 8 * records.count + 4_096, limitBytes: bytesMaximum)
-        do { try KeyValueStore.snapshot(of: records, to: &writer) } catch { throw .tooLarge }
+        do { try store.pointee.snapshot(of: records, to: &writer) } catch { throw .tooLarge }
         return writer.bytes
     }
 
@@ -133,17 +133,19 @@ extension KeyValueContents {
 }
 
 extension KeyValueStore {
-    fileprivate static func snapshot(of records: [KeyValueRecord], to writer: inout SnapshotWriter)
+    /// No string is in blocks there, since some members of the target may not know that form ◆.
+    fileprivate func snapshot(of records: [KeyValueRecord], to writer: inout SnapshotWriter)
         throws(SnapshotError)
     {
-        try writer.write(newestFormat)
+        try writer.write(Self.newestFormat)
         try writer.write(UInt64(records.count))
-        try writer.write(digest(sum: records.reduce(0) { $0 &+ $1.digest }, count: records.count))
+        try writer.write(
+            Self.digest(sum: records.reduce(0) { $0 &+ digestWithoutBlocks(of: $1) }, count: records.count))
         try writer.write(UInt32(0))
         for (number, record) in records.enumerated() {
             func write(_ bytes: UnsafeRawBufferPointer) throws(SnapshotError) { try writer.write(bytes) }
             guard let large = record.large else {
-                try KeyValueElement.emit(record, write)
+                try KeyValueElement.emit(record, without: .inBlocks, write)
                 continue
             }
             var fields: [KeyValueField] = []
@@ -152,6 +154,12 @@ extension KeyValueStore {
             try KeyValueElement.emit(record, number: UInt64(number), fields: fields.count, write)
             for field in fields { try KeyValueElement.emit(field, number: UInt64(number), write) }
         }
+    }
+
+    private func digestWithoutBlocks(of record: KeyValueRecord) -> UInt64 {
+        guard record.form.contains(.inBlocks) else { return record.digest }
+        let hash: UInt64 = hash(record.key)
+        return KeyValueStringDigest.of(record.value, hash, []) &+ Self.digest(ofDeadline: record.deadlineIfAny, hash)
     }
 
     /// Stores a copy of another store's record.
