@@ -57,6 +57,8 @@ let base = layer(
     .target(name: "CTriremeMemory"),
     module(
         "TriremeRequests", "CTriremeClock", "TriremeConfiguration", "TriremeCore", "TriremeStateMachine", "TriremeWire"),
+    .target(name: "CTriremeThread"),
+    module("TriremeAwaits", "CTriremeMemory", "CTriremeThread", "TriremeConfiguration", "TriremeRequests"),
     module(
         "TriremeTransactions", "TriremeConfiguration", "TriremeCore", "TriremeRequests", "TriremeStateMachine",
         "TriremeWire"),
@@ -86,12 +88,14 @@ let engine = layer(
 let api = layer(
     "Sources/API",
     module(
-        "Trireme", "CTrireme", "TriremeConfiguration", "TriremeControl", "TriremeCore", "TriremeExecution",
+        "Trireme", "CTrireme", "TriremeAwaits", "TriremeConfiguration", "TriremeControl", "TriremeCore",
+        "TriremeExecution",
         "TriremePlacement", "TriremeReports",
         "TriremeRequests", "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
         "TriremeTyped", "TriremeWire", encryption, logging),
     module(
-        "TriremeTyped", "TriremeConfiguration", "TriremeRequests", "TriremeSchema", "TriremeStateMachine",
+        "TriremeTyped", "TriremeAwaits", "TriremeConfiguration", "TriremeRequests", "TriremeSchema",
+        "TriremeStateMachine",
         "TriremeTransactions", "TriremeWire"),
     module("TriremeControl", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRuntime", logging))
 
@@ -103,11 +107,12 @@ let remote = layer(
         "TriremeTyped",
         "TriremeWire", tls),
     module(
-        "TriremeClient", "CTriremeMemory", "CTriremeSockets", "TriremeClientProtocol", "TriremeConfiguration",
+        "TriremeClient", "CTriremeSockets", "TriremeAwaits", "TriremeClientProtocol", "TriremeConfiguration",
         "TriremeCore", "TriremeRegisters",
         "TriremeRequests", "TriremeStateMachine", "TriremeTyped", "TriremeWire", tls),
     module(
-        "TriremeServer", "CTrireme", "CTriremeSockets", "Trireme", "TriremeClientProtocol", "TriremeCore",
+        "TriremeServer", "CTrireme", "CTriremeSockets", "Trireme", "TriremeAwaits", "TriremeClientProtocol",
+        "TriremeCore",
         "TriremeExecution",
         "TriremeRuntime", access),
     .target(name: "CTriremeSockets"))
@@ -116,7 +121,8 @@ let remote = layer(
 let sharding = layer(
     "Sources/Sharding",
     module(
-        "TriremeShards", "CTrireme", "CTriremeSockets", "Trireme", "TriremeClient", "TriremeClientProtocol",
+        "TriremeShards", "CTrireme", "CTriremeSockets", "Trireme", "TriremeAwaits", "TriremeClient",
+        "TriremeClientProtocol",
         "TriremeControl", "TriremeCore", "TriremeExecution", "TriremePlacement", "TriremeRuntime", "TriremeServer",
         "TriremeStorage",
         "TriremeText", "TriremeWire",
@@ -288,7 +294,7 @@ let tests = layer(
         "TriremeTransport"),
     suite(
         "TriremeTests", "CTrireme", "CTriremeAPI", "DiskTables", "TestSupport", "Trireme", "TriremeAccess",
-        "TriremeAdmin",
+        "TriremeAdmin", "TriremeAwaits",
         "TriremeCAPI",
         "TriremeClient",
         "TriremeClientProtocol", "TriremeCore", "TriremeExecution", "TriremeMetrics", "TriremeReports",

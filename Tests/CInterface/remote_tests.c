@@ -19,7 +19,7 @@ static void check_wrong_connections(trireme_replica *replica, const char *addres
     trireme_client *client;
 #define CONNECT(...) trireme_connect(&(trireme_connect_options){.size = sizeof(trireme_connect_options), __VA_ARGS__}, 0, &client, &error)
     WRONG(CONNECT(.addresses = NULL), "addresses is NULL");
-    WRONG(CONNECT(.addresses = address, .flags = 16), "flags");
+    WRONG(CONNECT(.addresses = address, .flags = 32), "flags");
     CHECK(CONNECT(.addresses = "") && CONNECT(.addresses = "127.0.0.1:99999") && strstr(error.message, "99999"));
     CHECK(CONNECT(.addresses = address, .outstanding = UINT32_MAX) && strstr(error.message, "outstanding"));
     CHECK(CONNECT(.addresses = address, .tls_authority = "absent.pem") && strstr(error.message, "absent.pem") && !client);
@@ -27,7 +27,26 @@ static void check_wrong_connections(trireme_replica *replica, const char *addres
     WRONG(trireme_listen(replica, "127.0.0.1:0", NULL, NULL, &error), "listens already");
 }
 
+static void check_sending_at_poll(void) {
+    cluster c;
+    found(&c, 1, whole_machine(), "");
+    char address[32];
+    listen_at(c.replicas[0], address);
+    trireme_connect_options options = {.size = sizeof options, .addresses = address, .flags = TRIREME_SEND_AT_POLL};
+    trireme_client *patient, *other = connect_to(address, -1);
+    OK(trireme_connect(&options, -1, &patient, &error));
+    CHECK(execute(patient, ADD, 0, 1) == 1);
+    operation add = {ADD, 0, 10};
+    trireme_command command = command_of(&add, 1);
+    OK(trireme_submit(patient, &command, 1, NULL, &error));
+    CHECK(execute(other, ADD, 0, 1) == 2 && word(next(patient)) == 12);
+    trireme_client_free(patient);
+    trireme_client_free(other);
+    end_cluster(&c);
+}
+
 void test_remote_client(void) {
+    check_sending_at_poll();
     cluster c;
     found(&c, 1, whole_machine(), "");
     trireme_replica *replica = c.replicas[0];

@@ -19,7 +19,7 @@ import modules  # noqa: E402
 
 RECORD = HERE / "symbols.txt"
 # A caller's code does not depend on these.
-UNSEEN = re.compile(r"@(?:inlinable|inline\(\w+\)|usableFromInline|discardableResult|frozen|_\w+(?:\([^)]*\))?) |\b(?:final|nonisolated|indirect|convenience) ")
+UNSEEN = re.compile(r"@(?:inlinable|inline\(\w+\)|usableFromInline|discardableResult|frozen|_\w+(?:\([^)]*\))?) |\b(?:final|nonisolated(?:\(nonsending\))?|indirect|convenience) ")
 DEFAULT = " = …"
 
 

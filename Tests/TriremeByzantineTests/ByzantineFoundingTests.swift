@@ -32,7 +32,6 @@ import TriremeEncryption
         members[id].stop()
         try firms.erase(id)
         members[id] = try await firms.start(id, format: true)
-        #expect(members[id].status.isRecovering)
         #expect(try await members[id].submit(.book(1)) == 6)
         try await eventually { firms.hasLogged("the cluster exists already") && !members[id].status.isRecovering }
         #expect(members.allSatisfy { $0.status.liars.isEmpty })

@@ -97,6 +97,21 @@ private final class Quiet {
         #expect(quiet.latency(at: quiet.followers[1]) < 70 * ms)
     }
 
+    /// As a replica without shards rests.
+    @Test func failoverIsAsQuickAsEverOnceCommandsFlow() throws {
+        let failovers: [UInt64] = try [true, false].map { rests in
+            let quiet = try Quiet(rests: rests) { $0.timing.idleAfterNanoseconds = 2_000 * ms }
+            #expect(quiet.world.isResting(0) == rests)
+            for _ in 0..<30 {
+                _ = quiet.latency(at: quiet.followers[0])
+                quiet.pass(10 * ms)
+            }
+            quiet.world.takeDown(quiet.sequencer)
+            return quiet.latency(at: quiet.followers[1])
+        }
+        #expect(failovers[0] < failovers[1] + 5 * ms && failovers[0] < 25 * ms)
+    }
+
     @Test func lostHeartbeatsAndASlowWakeUpDeposeNobody() throws {
         let quiet = try Quiet()
         for follower in quiet.followers { quiet.world.setLink(from: quiet.sequencer, to: follower, open: false) }

@@ -245,3 +245,7 @@ import TriremeMetrics
         #expect(clusterID != nil && clusterID != configuration.clusterID)
     }
 }
+
+extension EmbeddingExamples.Locks {
+    static func timersPerSlot(inVersion version: Int) -> Int { 1_000 }
+}

@@ -65,6 +65,33 @@ private struct Watched: WireRepresentable {
         return bytes
     }
 
+    @Test(arguments: Keys.allCases) func mapValuesKeepsTheOrderAndLeaksNothing(with kind: Keys) throws {
+        final class Box {}
+        var dice = Seeded(state: 2)
+        let all = Set(keys(kind, &dice))
+        let table = LargeDictionary(uniqueKeysWithValues: all.shuffled(using: &dice).map { ($0, $0) })
+        var calls = 0
+        var mapped = table.mapValues { value in
+            calls += 1
+            return ["\(value)", "\(calls)"]
+        }
+        let expected = all.sorted { place($0) < place($1) }.enumerated().map { ($1, ["\($1)", "\($0 + 1)"]) }
+        #expect(mapped.elementsEqual(expected) { $0 == $1 } && expected.allSatisfy { mapped[$0] == $1 })
+        #expect(try Wire().digest(of: mapped) == Wire().digest(of: Dictionary(uniqueKeysWithValues: expected)))
+        for key in all { mapped[key] = nil }
+        #expect(mapped.isEmpty && all.allSatisfy { table[$0] == $0 })
+
+        var box = Box()
+        #expect(throws: CancellationError.self) {
+            try table.mapValues { [box] value in
+                guard value != expected[1_000].0 else { throw CancellationError() }
+                return box
+            }
+        }
+        let isUnique = isKnownUniquelyReferenced(&box)
+        #expect(isUnique)
+    }
+
     /// The table gets pages and loses them twice, while copies of it live on.
     @Test(arguments: Keys.allCases) func itBehavesLikeItsModel(with kind: Keys) throws {
         var dice = Seeded(state: 1)

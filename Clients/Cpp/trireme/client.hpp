@@ -35,6 +35,7 @@ struct connect_options {
     bool one_session = false;
     bool fail_fast = false;  // A shard that is down and has no room refuses requests, so that they do not hold up those of other shards.
     uint32_t outstanding = 0, session_idle_ms = 0, silence_timeout_ms = 0, timeout_ms = 0;
+    bool send_at_poll = false;  // Requests leave together at the next poll, which saves a system call for each.
 
     trireme_connect_options native() const {
         auto raw = detail::sized<trireme_connect_options>();
@@ -47,6 +48,7 @@ struct connect_options {
         raw.tls_private_key = detail::or_null(tls_private_key);
         raw.flags = (tls ? uint32_t{TRIREME_TLS} : 0) | (one_session ? uint32_t{TRIREME_ONE_SESSION} : 0) | (by_key ? uint32_t{TRIREME_BY_KEY} : 0);
         if (fail_fast) raw.flags |= TRIREME_FAIL_FAST;
+        if (send_at_poll) raw.flags |= TRIREME_SEND_AT_POLL;
         raw.session_idle_ms = session_idle_ms;
         raw.silence_timeout_ms = silence_timeout_ms;
         raw.timeout_ms = timeout_ms;

@@ -30,6 +30,8 @@ pub struct ConnectOptions {
     pub tls_private_key: Option<PathBuf>,
     /// Refuses commands once the session has ended, instead of opening another.
     pub one_session: bool,
+    /// A [`Connection`]'s requests leave together at its next poll, which saves a system call for each.
+    pub send_at_poll: bool,
     /// Requests that may be unanswered.
     pub outstanding: u32,
     pub session_idle: Option<Duration>,
@@ -51,6 +53,7 @@ impl ConnectOptions {
             (self.one_session, TRIREME_ONE_SESSION),
             (self.by_key, TRIREME_BY_KEY),
             (self.fail_fast, TRIREME_FAIL_FAST),
+            (self.send_at_poll, TRIREME_SEND_AT_POLL),
         ];
         Ok(trireme_connect_options {
             size: size_of::<trireme_connect_options>(),

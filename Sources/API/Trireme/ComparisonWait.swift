@@ -20,6 +20,8 @@ struct ComparisonWait: Sendable {
     /// `nil` while the backup has to wait.
     func outcome(_ report: ReplicaReport) -> Outcome? {
         let own: ReplicaReport.Member = report.members[report.me]
+        // A backup copies the newest snapshot, also one that was finished during this wait.
+        let slot: UInt64 = max(slot, report.snapshotSlot)
         if report.ids.count == 1 || own.isOutvoted || report.isRefusing || own.stateWithoutEvents.lastEqualSlot >= slot
         {
             return .compared

@@ -170,7 +170,24 @@ extension ReactorOptions {
             case .uring: UInt32(TRM_IO_URING)
             case .threads: UInt32(TRM_IO_THREADS)
             }
-        if let share = configuration.share { try take(share) }
+        if let share = configuration.share { try take(share) } else { allowRest() }
+    }
+
+    /// Between two heartbeats at rest. A longer time saves little, and delays the replacement of a sequencer that has died.
+    static let restNanoseconds: UInt64 = 250_000_000
+
+    /// A reactor that polls from one heartbeat to the next was told never to sleep.
+    private mutating func allowRest() {
+        let heartbeat: UInt64 = engine.core.timing.heartbeatNanoseconds
+        let polls: UInt64 =
+            switch placement.idle {
+            case .block: 0
+            case .yielding(let nanoseconds), .adaptive(let nanoseconds): nanoseconds
+            case .spin: .max
+            }
+        guard polls < heartbeat, 2 * heartbeat <= Self.restNanoseconds else { return }
+        engine.core.timing.restNanoseconds = Self.restNanoseconds
+        engine.core.timing.idleAfterNanoseconds = 2_000_000_000
     }
 
     /// How the state machine's commands are executed here. The engine needs more buffers where other threads may do it.

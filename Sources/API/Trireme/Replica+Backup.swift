@@ -164,8 +164,12 @@ extension Replica {
 
     private func awaitComparison() async throws(TriremeError) {
         let wait: ComparisonWait = ComparisonWait(board.report)
-        while wait.outcome(board.report) == nil { try await pause() }
-        if wait.outcome(board.report) == .givenUp { host.warn("backup: \(ComparisonWait.warning)") }
+        var outcome: ComparisonWait.Outcome? = wait.outcome(board.report)
+        while outcome == nil {
+            try await pause()
+            outcome = wait.outcome(board.report)
+        }
+        if outcome == .givenUp { host.warn("backup: \(ComparisonWait.warning)") }
     }
 
     private func pause() async throws(TriremeError) {

@@ -31,7 +31,7 @@ extension Replica {
     ///
     /// - Throws: `invalidArgument`.
     public func isOkToStop(_ member: Int) async throws(TriremeError) -> Bool {
-        await Self.pause(ReplicaHost.settlingMilliseconds(isShard: host.configuration.share != nil))
+        await Self.pause(ReplicaHost.settlingMilliseconds)
         guard try host.refusalToStop(member) == nil, await host.keepersRefusalToStop(member) == nil else {
             return false
         }
@@ -112,7 +112,7 @@ extension Replica {
     package func change(_ request: ChangeRequest, force: Bool, provided isWanted: () -> Bool = { true })
         async throws(TriremeError) -> Int?
     {
-        await Self.pause(ReplicaHost.settlingMilliseconds(isShard: host.configuration.share != nil))
+        await Self.pause(ReplicaHost.settlingMilliseconds)
         guard !Task.isCancelled else { throw TriremeError(.stopped, "\(.cancelled); nothing was changed") }
         guard isWanted() else { throw TriremeError(.unavailable, "the members or the request have changed meanwhile") }
         let plan = try wordedForSwift { () throws(TriremeError) in try host.plan(request, force: force) }
@@ -131,13 +131,11 @@ extension Replica {
 }
 
 extension ReplicaHost {
-    /// After so long a member that has stopped is known not to vote.
-    package static let settlingMilliseconds = Int(ReplicaReport.Member.absenceNanoseconds / 1_000_000) + 50
-    /// The same where the replica may be at rest: it then excuses a member's silence for a while first.
-    package static func settlingMilliseconds(isShard: Bool) -> Int {
-        settlingMilliseconds
-            + (isShard ? Int(Rest.excusedNanoseconds(interval: HostShare.restNanoseconds) / 1_000_000) : 0)
-    }
+    /// After so long a member that has stopped is known not to vote. A replica at rest excuses its silence for a while first.
+    package static let settlingMilliseconds: Int =
+        Int(
+            (ReplicaReport.Member.absenceNanoseconds + Rest.excusedNanoseconds(interval: ReactorOptions.restNanoseconds))
+                / 1_000_000) + 50
 
     /// May look up a name.
     package func seatChange(_ member: Int, address: String?, keepsData: Bool) throws(TriremeError) -> SeatChange {

@@ -1,6 +1,7 @@
 // What a service embeds: one replica of its state machine.
 import CTrireme
 import Logging
+import TriremeAwaits
 import TriremeControl
 import TriremeCore
 import TriremeExecution
@@ -150,8 +151,7 @@ public final class Replica: Sendable {
 
     /// Submits one command and waits for its reply.
     ///
-    /// Costs an allocation, a continuation, and the wake-up of the thread that resumes the task. Busy callers use
-    /// `submit(contentsOf:)`, ``taskExecutor()`` or ``client(outstanding:durability:)``.
+    /// It costs one allocation. The task goes on in the thread that has taken the reply, if it is quick and has no actor or executor of its own.
     ///
     /// It ends when its task is cancelled: at once, or within 20 ms if the command has just left. That one may be executed or not.
     ///
@@ -170,38 +170,38 @@ public final class Replica: Sendable {
     ///   up before the replica took the command; or `outcomeUnknown` when either happened later, and when the replica ended, or found that
     ///   it can execute nothing more, with the command in flight. With an `id` or a `deadline` also `unsupportedVersion`, `expired`,
     ///   `sessionEnded`, `replyDropped`, `numberRetired`, `wrongCluster` or `invalidArgument`.
-    @inlinable public func submit(
+    @inlinable public nonisolated(nonsending) func submit(
         _ command: [UInt8], id: CommandID? = nil, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
         whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> [UInt8] {
-        let submission = try submission(
-            command, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout)
-        await submission.run()
-        // The replica runs while a task waits for it.
-        extendLifetime(self)
-        return try submission.reply()
+        try await submitWithPosition(
+            command, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout
+        ).reply
     }
 
     /// As ``submit(_:id:deadline:durability:whenFull:timeout:)``, and with the command's position in the order.
-    public func submitWithPosition(
+    @inlinable @inline(__always) public nonisolated(nonsending) func submitWithPosition(
         _ command: [UInt8], id: CommandID? = nil, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
         whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
-        try await reply(
-            to: submission(
-                command, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout))
+        try await call(id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout)
+            .reply(to: command, keeping: self)
     }
 
-    @usableFromInline func submission(
-        _ command: [UInt8], id: CommandID?, deadline: Deadline?, durability: ReplyDurability, whenFull: WhenFull,
-        timeout: Duration?
-    ) throws(TriremeError) -> Submission {
-        try submitters.forCommands(durability).submission(
-            command, Envelope(id, deadline, in: host.cluster), whenFull: whenFull, timeout: timeout)
+    @usableFromInline func call(
+        id: CommandID?, deadline: Deadline?, durability: ReplyDurability, whenFull: WhenFull, timeout: Duration?
+    ) throws(TriremeError) -> AwaitedCall {
+        try submitters.forCommands(durability).call(
+            CallTerms(Envelope(id, deadline, in: host.cluster), whenFull: whenFull, timeout: timeout))
+    }
+    @usableFromInline func call(reading strength: ReadStrength, timeout: Duration?) throws(TriremeError) -> AwaitedCall
+    {
+        if let timeout, timeout <= .zero { throw .readLate }
+        return try submitters.forReads(strength).call(CallTerms(reading: strength, timeout: timeout))
     }
 
-    /// An executor on which awaiting a command costs less than in Swift's pool. It has one thread, which also takes the replies, so its tasks
-    /// must not block or compute for long. Each call returns the same one, which takes one of the replica's 64 clients.
+    /// An executor with one thread, for tasks that shall not depend on Swift's pool. They must not block or compute for long. Each call returns
+    /// the same one, which takes one of the replica's 64 clients. An await costs more on it than without it.
     ///
     /// ```swift
     /// Task(executorPreference: try replica.taskExecutor()) { try await serve(connection) }
@@ -228,15 +228,16 @@ public final class Replica: Sendable {
         return Session(id, at: self, keptAliveEvery: keepsAlive ? idle / 3 : nil)
     }
     func submit(_ control: SessionControl, for id: CommandID?, timeout: Duration?) async throws(TriremeError)
-        -> Submission.Reply
+        -> AwaitedCall.Reply
     {
         try await submit(control: control.withBytes { Array($0) }, for: id, timeout: timeout)
     }
-    func submit(control: [UInt8], for id: CommandID?, timeout: Duration?) async throws(TriremeError) -> Submission.Reply
+    func submit(control: [UInt8], for id: CommandID?, timeout: Duration?) async throws(TriremeError)
+        -> AwaitedCall.Reply
     {
-        try await reply(
-            to: submitters.forCommands(.quorum).submission(
-                control, Envelope(controlling: id, in: host.cluster), whenFull: .wait, timeout: timeout))
+        try await submitters.forCommands(.quorum)
+            .call(CallTerms(Envelope(controlling: id, in: host.cluster), whenFull: .wait, timeout: timeout))
+            .reply(to: control, keeping: self)
     }
 
     /// The time that a command would see now, in microseconds since 1970; `nil` while this replica does not know it.
@@ -259,23 +260,17 @@ public final class Replica: Sendable {
     /// - Throws: ``TriremeError`` `unavailable` when the replica cannot confirm that its state is fresh enough, or the time is up; the message
     ///   says why. `invalidArgument` when the state machine answers no reads, or the position is not decided. `wrongCluster` for another
     ///   cluster's position. `commandTooLarge`, `damagedLog`, `unsupportedVersion`, `stopped`; `notSubmitted` when the task was cancelled.
-    public func read(
+    @inlinable public nonisolated(nonsending) func read(
         _ query: [UInt8], _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> [UInt8] {
         try await readWithPosition(query, strength, timeout: timeout).reply
     }
 
     /// As ``read(_:_:timeout:)``, and with the position of the state that was read. A later read at that position sees no older state.
-    public func readWithPosition(
+    @inlinable @inline(__always) public nonisolated(nonsending) func readWithPosition(
         _ query: [UInt8], _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
-        try await reply(
-            to: submitters.forReads(strength).submission(query, reading: strength, whenFull: .wait, timeout: timeout))
-    }
-
-    @inline(__always) private func reply(to submission: Submission) async throws(TriremeError) -> Submission.Reply {
-        await submission.run()
-        return (try submission.reply(), submission.position(at: self))
+        try await call(reading: strength, timeout: timeout).reply(to: query, keeping: self)
     }
 
     /// A client for one thread: no lock, no allocation.

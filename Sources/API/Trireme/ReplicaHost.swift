@@ -141,6 +141,8 @@ package final class ReplicaHost: Sendable {
         let life = Life { error in
             guard let onFailure else { return }
             relay.post {
+                // The handler may wait for a task that has just got its outcome.
+                relay.currentRunner?.leaveToPool()
                 if options.shard != nil, error.isCaused(by: .memberRemoved) {
                     log.relayed.notice("replica \(replica) has ended, since it is no member of its shard any more")
                 } else {

@@ -1,4 +1,5 @@
 // From the bytes or the refusal that a client gets to a value, or to the reason why there is none.
+import TriremeAwaits
 import TriremeConfiguration
 import TriremeRequests
 import TriremeWire
@@ -41,6 +42,21 @@ import TriremeWire
             )
         }
         return outcomes
+    }
+
+    @inlinable @inline(__always) package func fill(_ call: AwaitedCall, with command: Service.Command) {
+        wires.command.withBytes(of: command) { call.fill($0) }
+    }
+
+    /// Once the call is over.
+    @inlinable @inline(__always) package func reply(of call: AwaitedCall) throws(TriremeError) -> Service.Reply {
+        if let reply = call.value(wires.reply) { return reply }
+        return try undecodedReply(of: call)
+    }
+    @usableFromInline func undecodedReply(of call: AwaitedCall) throws(TriremeError) -> Service.Reply {
+        let bytes: [UInt8]
+        do { bytes = try call.reply() } catch { throw explain(error, of: call.bytes) }
+        return try reply(bytes, to: call.bytes)
     }
 
     /// Sends a command's bytes, and returns its reply.
@@ -99,6 +115,21 @@ import TriremeWire
 
     // MARK: Queries
 
+    /// The whole await of a query.
+    @inlinable @inline(__always) package nonisolated(nonsending) func answer(
+        to query: Service.Query, by call: AwaitedCall, keeping handle: AnyObject
+    ) async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition) {
+        wires.query.withBytes(of: query) { call.fill($0) }
+        await call.run(keeping: handle)
+        if let answer = call.value(wires.answer) { return (answer, call.position) }
+        return (try undecodedAnswer(of: call), call.position)
+    }
+    @usableFromInline func undecodedAnswer(of call: AwaitedCall) throws(TriremeError) -> Service.Answer {
+        let bytes: [UInt8]
+        do { bytes = try call.reply() } catch { throw explain(error, ofQuery: call.bytes) }
+        return try answer(bytes, to: call.bytes)
+    }
+
     /// Sends a query's bytes, and returns its answer.
     package func answer(
         to query: [UInt8], isolation: isolated (any Actor)? = #isolation,
@@ -109,7 +140,7 @@ import TriremeWire
         return (try answer(outcome.reply, to: query), outcome.position)
     }
 
-    package func answer(_ answer: [UInt8], to query: [UInt8]) throws(TriremeError) -> Service.Answer {
+    @usableFromInline package func answer(_ answer: [UInt8], to query: [UInt8]) throws(TriremeError) -> Service.Answer {
         guard !answer.isEmpty else { throw explain(TriremeError(.unfit), ofQuery: query) }
         if let notice = wires.answer.notice(in: answer) { throw TriremeError(.notice(notice)) }
         do { return try wires.answer.decodeKnownFields(of: answer) } catch {
@@ -187,5 +218,14 @@ import TriremeWire
             .unsupportedVersion,
             "the command at \(position) is no \(Service.Command.self) of this program: give it types that have that command, "
                 + "or read that entry from `raw` and go on after it")
+    }
+}
+
+extension AwaitedCall {
+    /// Once it is over: its reply, if there is one that decodes.
+    @inlinable @inline(__always) package nonisolated func value<Value>(_ wire: Wire<Value>) -> Value? {
+        var value: Value?
+        withReply { value = wire.value(from: $0) }
+        return value
     }
 }

@@ -16,17 +16,17 @@ public protocol ServiceEndpoint<Service>: Sendable {
     associatedtype Service: ReplicatedService
 
     /// Submits a command, and returns its reply with the position at which it was executed.
-    func submitWithPosition(_ command: Service.Command, deadline: Deadline?, timeout: Duration?)
+    nonisolated(nonsending) func submitWithPosition(_ command: Service.Command, deadline: Deadline?, timeout: Duration?)
         async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition)
 
     /// Asks the state, and returns the answer with the position of the state that has answered.
-    func queryWithPosition(_ query: Service.Query, _ strength: ReadStrength, timeout: Duration?)
+    nonisolated(nonsending) func queryWithPosition(_ query: Service.Query, _ strength: ReadStrength, timeout: Duration?)
         async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition)
 }
 
 extension ServiceEndpoint {
     /// Submits a command, and waits for its reply. It is executed once at most, and not after the deadline.
-    @discardableResult public func submit(
+    @inlinable @discardableResult public nonisolated(nonsending) func submit(
         _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
     )
         async throws(TriremeError) -> Service.Reply
@@ -35,7 +35,9 @@ extension ServiceEndpoint {
     }
 
     /// Asks the state at one replica. Nothing is logged, so a query that throws may be repeated anywhere.
-    public func query(_ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil)
+    @inlinable public nonisolated(nonsending) func query(
+        _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
+    )
         async throws(TriremeError) -> Service.Answer
     {
         try await queryWithPosition(query, strength, timeout: timeout).answer

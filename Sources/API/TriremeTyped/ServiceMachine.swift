@@ -50,12 +50,22 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
 
     /// The earliest timer that the service has set.
     public var nextTimer: UInt64? { runtime.timers.next }
-    /// Fires every timer that is due.
+    /// Fires every timer that is due, up to ``TimedService/timersPerSlot(inVersion:)``.
     public mutating func fire(at moment: Moment, events: inout EventWriter) {
+        while fireSome(at: moment, events: &events) {}
+    }
+    /// Fires as many as take about a millisecond.
+    @_documentation(visibility: internal)
+    public mutating func fireSome(at moment: Moment, events: inout EventWriter) -> Bool {
         let runtime = runtime
-        while let timer = runtime.timers.takeDue(at: moment.timestamp) {
+        for _ in 0..<2_000 {
+            guard runtime.firing.hasRoom(at: moment), let timer = runtime.timers.takeDue(at: moment.timestamp) else {
+                return false
+            }
+            runtime.firing.count()
             runtime.offer(.timer(timer), to: &service, at: moment, events: &events)
         }
+        return true
     }
     /// Tells the service.
     public mutating func sessionEnded(

@@ -9,6 +9,7 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     @usableFromInline let wires: ServiceWires<Service>
     /// Part of the replicated state.
     @usableFromInline @exclusivity(unchecked) var timers = Timers()
+    @exclusivity(unchecked) var firing: FiringBound = FiringBound(Service.self)
     /// Holds one reply or event between its encoding and its copy.
     @usableFromInline @exclusivity(unchecked) var buffer = WireBuffer()
 
@@ -82,6 +83,7 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     /// Reads what follows the service in a snapshot.
     func restore(from reader: inout SnapshotReader) throws {
         timers = try Timers(from: &reader)
+        firing.reset()
         try participant.restore(from: &reader)
         // A vote commits under its own version, with its own values ◆.
         let remedy = "start a program that has it, and take a snapshot once that has ended"

@@ -6,9 +6,17 @@ public protocol TimedService: ReplicatedService {
     /// Tells that a timer of ``ServiceContext/schedule(_:at:)`` is due. Timers fire before the first command of their time or later,
     /// unless they wait for a transaction's locks: see ``TransactionalService/keys(ofTimer:)``.
     mutating func fire(_ timer: UInt64, in context: inout Context)
+
+    /// The most timers that fire in one slot of the order, in each partition. By default there is no bound, and commands wait for all due timers.
+    ///
+    /// With a bound, the other timers fire in the next slots, and commands overtake them. A new bound changes the results, so it needs a new version.
+    static func timersPerSlot(inVersion version: Int) -> Int
 }
 
 extension TimedService {
+    /// Sets no bound.
+    public static func timersPerSlot(inVersion version: Int) -> Int { .max }
+
     /// Calls ``fire(_:in:)``.
     @_documentation(visibility: internal)
     public mutating func deliver(timer: UInt64, in context: inout Context) { fire(timer, in: &context) }

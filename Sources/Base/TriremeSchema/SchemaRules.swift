@@ -133,7 +133,7 @@ package struct ServiceTypes: Sendable {
 
 /// Refuses a command before it is sent, where the schema in force does not have it. Every replica would do the same.
 @usableFromInline package final class CommandCheck: Sendable {
-    @usableFromInline let isNeeded: Atomic<Bool> = Atomic(false)
+    @usableFromInline package let isNeeded: Atomic<Bool> = Atomic(false)
     private let limit: Mutex<(grammar: Grammar, difference: TypeDifference)?> = Mutex(nil)
 
     package init() {}

@@ -1,9 +1,13 @@
 // How the engine holds a state machine whose type it does not know: one dynamic call a batch, none a command.
+import Synchronization
 
 /// A state machine of any type. Owned by the thread that executes.
 package class AnyStateMachine {
     /// The test kit's folders for this state. They outlive it.
     package final var testFolders: AnyObject?
+
+    /// How often `fireSome` has left timers for another call. Any thread may read it.
+    package final let timerPortions: Atomic<UInt64> = Atomic(0)
 
     fileprivate init() {}
 
@@ -17,6 +21,7 @@ package class AnyStateMachine {
     /// `UInt64.max` for none.
     package var nextTimer: UInt64 { fatalError("abstract") }
     package func fire(at moment: Moment, events: inout EventWriter) { fatalError("abstract") }
+    package func fireSome(at moment: Moment, events: inout EventWriter) -> Bool { fatalError("abstract") }
     package func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment, events: inout EventWriter) {
         fatalError("abstract")
     }
@@ -54,6 +59,9 @@ final class StateMachineBox<Machine: StateMachine & ~Copyable>: AnyStateMachine 
     }
     override var nextTimer: UInt64 { machine.nextTimer ?? .max }
     override func fire(at moment: Moment, events: inout EventWriter) { machine.fire(at: moment, events: &events) }
+    override func fireSome(at moment: Moment, events: inout EventWriter) -> Bool {
+        machine.fireSome(at: moment, events: &events)
+    }
     override func sessionEnded(_ session: UInt64, reason: SessionEnd, at moment: Moment, events: inout EventWriter) {
         machine.sessionEnded(session, reason: reason, at: moment, events: &events)
     }

@@ -161,6 +161,10 @@ public protocol StateMachine: ~Copyable {
     /// Connects a typed service to the cluster's schema. Leave it to the default, or pass on that of a `ServiceMachine` which you wrap.
     var schemaLink: AnyObject? { get }
 
+    /// How a typed service fires some of its due timers, and returns whether more are left. ``fire(at:events:)`` follows. Leave it to the default.
+    @_documentation(visibility: internal)
+    mutating func fireSome(at moment: Moment, events: inout EventWriter) -> Bool
+
     /// How a typed service lets other threads write and digest its state. Leave it to the default.
     @_documentation(visibility: internal)
     func frozenCopy() -> AnyObject?
@@ -220,6 +224,9 @@ extension StateMachine where Self: ~Copyable {
     public var stateFiles: (any StateFiles)? { nil }
     /// By default, the state machine has no types that a cluster could compare.
     public var schemaLink: AnyObject? { nil }
+    /// By default, one call does all that is due.
+    @_documentation(visibility: internal)
+    public mutating func fireSome(at moment: Moment, events: inout EventWriter) -> Bool { false }
     /// By default, only the thread that executes reads the state.
     @_documentation(visibility: internal)
     public func frozenCopy() -> AnyObject? { nil }

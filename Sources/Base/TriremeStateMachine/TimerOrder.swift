@@ -11,7 +11,9 @@ struct TimerOrder: Sendable {
     private var head: Int = 0
     private var heap: [Entry] = []
 
-    var first: Entry? { head < queue.count ? min(queue[head], heap.first ?? queue[head]) : heap.first }
+    @inline(__always) var first: Entry? {
+        head < queue.count ? min(queue[head], heap.first ?? queue[head]) : heap.first
+    }
 
     /// The table has the entry already.
     mutating func insert(_ entry: Entry, _ table: borrowing TimerTable) {
@@ -31,10 +33,22 @@ struct TimerOrder: Sendable {
         if 2 * head >= queue.count { queue.removeFirst(exchange(&head, with: 0)) }
     }
 
+    /// The orders of two tables that share this one's timers.
+    func split(_ staying: TimerTable, _ leaving: TimerTable, _ leaves: (UInt64) -> Bool) -> (TimerOrder, TimerOrder) {
+        var halves: InlineArray<2, TimerOrder> = InlineArray(repeating: TimerOrder())
+        for entry in queue[head...] { halves[leaves(entry.id) ? 1 : 0].queue.append(entry) }
+        for entry in heap { halves[leaves(entry.id) ? 1 : 0].heap.append(entry) }
+        halves[0].keepOnly(staying)
+        halves[1].keepOnly(leaving)
+        return (halves[0], halves[1])
+    }
+
     private func fitsQueue(_ entry: Entry) -> Bool { head == queue.count || queue[queue.count - 1] < entry }
 
     private mutating func keepOnly(_ table: borrowing TimerTable) {
-        (queue, heap) = (queue[head...].filter { table.contains($0) }, heap.filter { table.contains($0) })
+        (queue, heap) = (
+            Entry.filter(queue[head...]) { table.contains($0) }, Entry.filter(heap[...]) { table.contains($0) }
+        )
         head = 0
         // A timer that was cancelled, and then set to the same time, may have two entries.
         if queue.count + heap.count > table.count { (queue, heap) = ([], table.entries) }
@@ -58,13 +72,18 @@ struct TimerOrder: Sendable {
     /// Stores the entry at `start` or below it, in place of the one at `start`.
     private mutating func sink(_ entry: Entry, from start: Int) {
         var entries: MutableSpan<Entry> = heap.mutableSpan
-        var place: Int = start
-        while 2 * place + 1 < entries.count {
-            var child: Int = 2 * place + 1
-            if child + 1 < entries.count { child += entries[child + 1] < entries[child] ? 1 : 0 }
-            guard entries[child] < entry else { break }
-            entries[place] = entries[child]
-            place = child
+        var (place, child): (Int, Int) = (start, 2 &* start &+ 1)
+        // Most entries belong near the leaves. So the hole goes down all the way, with one comparison a level, and then rises.
+        while child < entries.count {
+            if child &+ 1 < entries.count {
+                child &+= entries[unchecked: child &+ 1] < entries[unchecked: child] ? 1 : 0
+            }
+            entries[unchecked: place] = entries[unchecked: child]
+            (place, child) = (child, 2 &* child &+ 1)
+        }
+        while place > start, case let parent = (place &- 1) &>> 1, entry < entries[parent] {
+            entries[place] = entries[parent]
+            place = parent
         }
         entries[place] = entry
     }

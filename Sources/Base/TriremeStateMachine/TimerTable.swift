@@ -17,14 +17,16 @@ struct TimerTable: Sendable {
 
     var count: Int { timeOfVacant == nil ? used : used + 1 }
     var entries: [Entry] {
-        var all: [Entry] = buckets.filter { $0.id != Self.vacant }
+        var all: [Entry] = Entry.filter(buckets[...]) { $0.id != Self.vacant }
         if let timeOfVacant { all.append(Entry(time: timeOfVacant, id: Self.vacant)) }
         return all
     }
 
-    subscript(id: UInt64) -> UInt64? { id == Self.vacant ? timeOfVacant : find(id).map { buckets[$0].time } }
+    @inline(__always) subscript(id: UInt64) -> UInt64? {
+        id == Self.vacant ? timeOfVacant : find(id).map { buckets[$0].time }
+    }
 
-    func contains(_ entry: Entry) -> Bool { self[entry.id] == entry.time }
+    @inline(__always) func contains(_ entry: Entry) -> Bool { self[entry.id] == entry.time }
 
     /// Returns the timer's former time.
     mutating func update(_ entry: Entry) -> UInt64? {
@@ -57,6 +59,14 @@ struct TimerTable: Sendable {
         return time
     }
 
+    /// The timers that stay, and those that leave.
+    func split(_ leaves: (UInt64) -> Bool) -> (TimerTable, TimerTable) {
+        var halves: InlineArray<2, TimerTable> = InlineArray(repeating: TimerTable())
+        for half in 0..<2 { halves[half].resize(to: max(Self.leastBuckets, buckets.count / 2)) }
+        for entry in entries { _ = halves[leaves(entry.id) ? 1 : 0].update(entry) }
+        return (halves[0], halves[1])
+    }
+
     @inline(__always) private func find(_ id: UInt64) -> Int? {
         guard used > 0 else { return nil }
         let index: Int = probe(for: id)
@@ -71,16 +81,20 @@ struct TimerTable: Sendable {
     }
 
     @inline(__always) private func home(of id: UInt64) -> Int {
+        Int(truncatingIfNeeded: Self.hash(of: id)) & (buckets.count - 1)
+    }
+
+    /// A table uses its low bits.
+    @inline(__always) static func hash(of id: UInt64) -> UInt64 {
         func fold(_ a: UInt64, _ b: UInt64) -> UInt64 {
             let product: (high: UInt64, low: UInt64) = a.multipliedFullWidth(by: b)
             return product.high ^ product.low
         }
-        let hash: UInt64 = fold(fold(id ^ Self.key.0, Self.key.1), 0x9E37_79B9_7F4A_7C15)
-        return Int(truncatingIfNeeded: hash) & (buckets.count - 1)
+        return fold(fold(id ^ key.0, key.1), 0x9E37_79B9_7F4A_7C15)
     }
 
     private mutating func resize(to count: Int) {
         let former: [Entry] = exchange(&buckets, with: Array(repeating: Entry(time: 0, id: Self.vacant), count: count))
-        for entry in former where entry.id != Self.vacant { buckets[probe(for: entry.id)] = entry }
+        for entry in Entry.filter(former[...], { $0.id != Self.vacant }) { buckets[probe(for: entry.id)] = entry }
     }
 }

@@ -27,12 +27,7 @@ public struct Wire<Value>: @unchecked Sendable {
     ///
     /// There is at least one byte, unless the value nests more than 64 levels deep or has a count above `UInt32.max`. Such a
     /// value has no encoding, and gives no bytes.
-    @inlinable public func encode(_ value: Value) -> [UInt8] {
-        if isBitwise { return withUnsafeBytes(of: value) { Array($0) } }
-        var buffer = WireBuffer()
-        encode(value, into: &buffer)
-        return buffer.withBytes { Array($0) }
-    }
+    @inlinable public func encode(_ value: Value) -> [UInt8] { withBytes(of: value) { Array($0) } }
 
     /// Replaces the buffer's bytes by those that ``encode(_:)`` returns.
     ///
@@ -85,6 +80,24 @@ public struct Wire<Value>: @unchecked Sendable {
         if isBitwise { return try withUnsafeBytes(of: value, body) }
         encode(value, into: &buffer)
         try body(buffer.bytes)
+    }
+
+    /// The same without a buffer. A small value of a fixed length needs no allocation.
+    @inlinable @inline(__always)
+    package func withBytes<Result>(of value: Value, _ body: (UnsafeRawBufferPointer) -> Result) -> Result {
+        if isBitwise { return withUnsafeBytes(of: value, body) }
+        return withUnsafePointer(to: value) { value in
+            let roomBytes: Int = 2 * FlatLayout.sizeLimit
+            guard let flat = flatLayout(of: value), flat.pointee.byteCount + FlatLayout.excessBytes <= roomBytes else {
+                var buffer: WireBuffer = WireBuffer()
+                encode(value.pointee, into: &buffer)
+                return buffer.withBytes(body)
+            }
+            return withUnsafeTemporaryAllocation(byteCount: roomBytes, alignment: 16) { room in
+                flat.pointee.encode(value, size: MemoryLayout<Value>.size, to: room.baseAddress.unsafelyUnwrapped)
+                return body(UnsafeRawBufferPointer(start: room.baseAddress, count: flat.pointee.byteCount))
+            }
+        }
     }
 
     /// Returns the value that has exactly these bytes.

@@ -7,6 +7,9 @@ public struct Timing: Sendable, Equatable {
     public var heartbeatNanoseconds: UInt64 = 5_000_000
     /// The same while no member has work (``Rest``). 0: heartbeats never slow down.
     public var restNanoseconds: UInt64 = 0
+    /// A replica is idle after so long without work; `nil`: after ``restNanoseconds``. With a value, it has had time to measure lateness, and
+    /// keeps that through its rest.
+    public var idleAfterNanoseconds: UInt64?
     /// The suspicion timeout until lateness has been measured, and the shortest silence after which a member counts as absent.
     public var suspicionNanoseconds: UInt64 = 50_000_000
     /// The bounds of the suspicion timeout; `nil`: 4 ms to five times ``suspicionNanoseconds``.

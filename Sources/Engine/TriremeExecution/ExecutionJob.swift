@@ -94,7 +94,13 @@ struct ExecutionJob {
     func begin(_ machine: AnyStateMachine, _ record: CallRecord, events: inout EventWriter) -> Bool {
         let isDue = firesTimers && machine.nextTimer <= timestamp
         events.cause = .beforeBatch
-        if isDue { record.during(.fire, within: call) { machine.fire(at: moment, events: &events) } }
+        if isDue {
+            // Each portion is a call of its own, so that many timers do not look like one call that hangs.
+            while fireSome(machine, record, events: &events) {}
+            if machine.nextTimer <= timestamp {
+                record.during(.fire, within: call) { machine.fire(at: moment, events: &events) }
+            }
+        }
         guard let judged = judged?.takeUnretainedValue() else { return isDue }
         for session in judged.expired {
             record.during(.sessionEnded, within: call) {
@@ -102,6 +108,16 @@ struct ExecutionJob {
             }
         }
         return isDue
+    }
+    /// Fires some timers ahead of ``begin(_:_:events:)``, with the same result. Returns whether more are left.
+    @inline(never)
+    func fireSome(_ machine: AnyStateMachine, _ record: CallRecord, events: inout EventWriter) -> Bool {
+        guard firesTimers else { return false }
+        var hasMore: Bool = false
+        events.cause = .beforeBatch
+        record.during(.fire, within: call) { hasMore = machine.fireSome(at: moment, events: &events) }
+        if hasMore { machine.timerPortions.add(1, ordering: .relaxed) }
+        return hasMore
     }
     /// What each partition does after a batch.
     @inline(__always)

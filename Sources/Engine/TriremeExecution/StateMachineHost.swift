@@ -64,6 +64,8 @@ package final class StateMachineHost: Application {
     /// The earliest timer of all partitions after the last batch that has finished, and the batches that have not.
     @exclusivity(unchecked) var timerAt: UInt64
     @exclusivity(unchecked) private var handedBatches = 0
+    /// The batch before which this thread fires many timers, some in each turn. Nothing may see the state meanwhile ◆.
+    @exclusivity(unchecked) private var firing: ExecutionJob?
     /// A timer was due, and the cluster version has none. The log says so once.
     @exclusivity(unchecked) private var hasLateTimer = false
     @exclusivity(unchecked) private var isLateTimerTold = false
@@ -154,6 +156,7 @@ package final class StateMachineHost: Application {
     private func execute(
         _ batch: BatchDescriptor, _ payload: UnsafeRawBufferPointer, _ slot: UInt64, _ timestamp: UInt64, isOwn: Bool
     ) -> Bool {
+        precondition(!isFiring, "a batch came while the timers before the last one fired")
         // The batch then stays handed over for good.
         guard !latch.isSet else { return false }
         let index = slot == nextPlace.slot ? nextPlace.index : 0
@@ -169,8 +172,8 @@ package final class StateMachineHost: Application {
         envelopes.judge(&job, batch)
         guard schemas.admits(job, isTimerDue: isTimerDue(at: timestamp)) else { return true }
         guard let crew else {
-            textKeys.during { executeHere(job) }
-            return !latch.isSet
+            replies.beginBatch(count: job.count, isWanted: job.isWanted, excess: job.excess)
+            return textKeys.during { executeHere(job) } && !latch.isSet
         }
         handedBatches += 1
         crew.give(job)
@@ -184,12 +187,26 @@ package final class StateMachineHost: Application {
         return hasEnvelopes && state.nextTimer <= time
     }
 
-    private func executeHere(_ job: ExecutionJob) {
+    package var timerPortions: UInt64 { state.machines.reduce(0) { $0 &+ $1.timerPortions.load(ordering: .relaxed) } }
+    package var isFiring: Bool { firing != nil }
+    private func goOnFiring() {
+        guard let job = firing.take(), !latch.isSet else { return }
+        if textKeys.during({ executeHere(job) }) { executed += 1 }
+    }
+
+    /// Returns whether the batch is done.
+    private func executeHere(_ job: ExecutionJob) -> Bool {
         let since = choice.mayChange ? trm_monotonic_nanoseconds() : 0
         let machine = state.machines[0]
-        replies.beginBatch(count: job.count, isWanted: job.isWanted, excess: job.excess)
         record.enter(job.call)
-        if job.begin(machine, record, events: &replies.events) { timed.timersFired += 1 }
+        if timerAt <= job.timestamp, job.fireSome(machine, record, events: &replies.events) {
+            record.leave()
+            firing = job
+            return false
+        }
+        if job.begin(machine, record, events: &replies.events) || job.firesTimers && timerAt <= job.timestamp {
+            timed.timersFired += 1
+        }
         if job.count > 0 {
             machine.apply(job.commands(job.payload, count: job.count, origins: job.origins), replies: &replies)
         }
@@ -197,17 +214,20 @@ package final class StateMachineHost: Application {
         timerAt = machine.nextTimer
         record.leave()
         // A local error must never become a result ◆.
-        guard !latch.isSet else { return }
+        guard !latch.isSet else { return false }
         replies.check(rules, slot: job.slot)
         if job.judged != nil { replies.finishAll() }
         let range = replies.endBatch()
         replies.handOver()
         if since > 0 { account(commands: job.count, since: since) }
         let hasEvents = replies.hasFeedEntries
-        withUnsafeMutablePointer(to: &replies) { feeds.finish(job, events: .init(start: $0, count: hasEvents ? 1 : 0)) }
+        withUnsafeMutablePointer(to: &replies) {
+            feeds.finish(job, events: .init(start: $0, count: hasEvents ? 1 : 0), nextTimer: timerAt)
+        }
         if hasEvents { replies.removeFeedEntries() }
         replies.withBytes { finish(job, replies: UnsafeRawBufferPointer(rebasing: $0[range])) }
         replies.removeAll()
+        return true
     }
     private func finish(_ job: ExecutionJob, replies: UnsafeRawBufferPointer) {
         envelopes.finish(job, replies: replies) { sink.executed(count: $0, replies: $1, at: job.position) }
@@ -259,14 +279,14 @@ package final class StateMachineHost: Application {
     package func placeOfRead(within slot: UInt64) -> OrderPosition {
         slot == nextPlace.slot && nextPlace.index > 0 ? .init(slot: slot, index: nextPlace.index - 1) : .start(of: slot)
     }
-    package var hasRoomForReads: Bool { crew?.hasRoom ?? true }
+    package var hasRoomForReads: Bool { crew?.hasRoom ?? !isFiring }
 
     package var hasRoom: Bool {
-        guard !feeds.isBackedUp, !latch.isSet else { return false }
+        guard !feeds.isBackedUp, !latch.isSet, !isFiring else { return false }
         guard let crew, crew.threads > 0 else { return true }
         return crew.hasRoom && Int(crew.given - crew.taken) - readJobs < crew.batchesAhead
     }
-    package var hasExecuted: Bool { executed > 0 || crew?.hasFinished ?? false || latch.isSet }
+    package var hasExecuted: Bool { executed > 0 || isFiring || crew?.hasFinished ?? false || latch.isSet }
     package var failure: Sentence? {
         latch.failure.map {
             "the state machine has failed: \(String($0.reason.prefix(1_000)).printable); "
@@ -276,7 +296,7 @@ package final class StateMachineHost: Application {
         }
     }
     package func takeExecuted() -> Int {
-        if crew != nil { collect() }
+        if crew != nil { collect() } else if isFiring { goOnFiring() }
         defer { executed = 0 }
         return executed
     }
@@ -304,13 +324,14 @@ package final class StateMachineHost: Application {
                 state.afterBatch?()
                 handedBatches -= 1
                 if handedBatches == 0 { timerAt = crew.account.nextTimer }
-                feeds.finish(job, events: events)
+                feeds.finish(job, events: events, nextTimer: crew.account.nextTimer)
                 finish(job, replies: replies)
             }
         }
     }
     /// Waits until everything that was handed over is executed: at most some batches.
     func drain() {
+        while isFiring { goOnFiring() }
         guard let crew else { return }
         var looks = 0
         while crew.taken < crew.given {
@@ -389,7 +410,7 @@ package final class StateMachineHost: Application {
         if level >= Versions.feedFileLevel { feeds.useFiles() }
     }
     package var nextTimer: UInt64 {
-        hasEnvelopes && handedBatches == 0 && !snapshot.isRestoring && !schemas.isPaused
+        hasEnvelopes && handedBatches == 0 && !isFiring && !snapshot.isRestoring && !schemas.isPaused
             ? min(timerAt, envelopes.nextCheckAt) : .max
     }
 
@@ -418,11 +439,13 @@ package final class StateMachineHost: Application {
     package var hasSubscribers: Bool { feeds.board.isAwaited }
     package func executionTurnEnded() {
         feeds.turnEnded()
-        guard let tidying = state.tidying, tidying.isWanted, crew?.hasRoom != false, tidying.takeTurn() else { return }
+        guard let tidying = state.tidying, tidying.isWanted, !isFiring, crew?.hasRoom != false, tidying.takeTurn()
+        else { return }
         guard let crew, underWay > 0 else { return tidying.run(0..<state.count) }
         crew.give(ExecutionJob(work: .tidy, call: MachineCall(.digest)))
     }
     package var nextTurnAt: UInt64 {
+        if isFiring { return 0 }
         if snapshot.isBeside {
             return trm_monotonic_nanoseconds() + SnapshotStream.pollNanoseconds
         }
@@ -465,6 +488,7 @@ package final class StateMachineHost: Application {
     }
 
     package func reviewExecution(now: UInt64) -> String? {
+        guard !isFiring else { return nil }
         if now >= trimAt {
             trimAt = now + Self.trimNanoseconds
             state.tidying?.lookAgain()

@@ -97,6 +97,10 @@ public protocol Application: AnyObject {
     var execution: ExecutionReport { get }
     /// Whether one more batch can be executed or handed over.
     var hasRoom: Bool { get }
+    /// Whether the last batch waits behind timers that take several turns. It counts as handed over, and its slot may not end yet.
+    var isFiring: Bool { get }
+    /// Rises while many timers fire before one batch, on whichever thread.
+    var timerPortions: UInt64 { get }
     /// Batches that were executed since the last call, of those that were handed to other threads, oldest first. Their clients are answered.
     func takeExecuted() -> Int
     /// Whether ``takeExecuted()`` would find any: asked before the reactor sleeps.
@@ -209,6 +213,8 @@ extension Application {
     }
     public var execution: ExecutionReport { ExecutionReport() }
     public var hasRoom: Bool { true }
+    public var isFiring: Bool { false }
+    public var timerPortions: UInt64 { 0 }
     public var hasRoomForReads: Bool { true }
     public func placeOfRead(within slot: UInt64) -> OrderPosition { .end(of: slot) }
     public func answer(_ reads: ReadBatch, to sink: any AnswerSink) {

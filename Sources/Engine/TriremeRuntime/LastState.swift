@@ -150,6 +150,7 @@ public struct LastState: ~Copyable {
                         try heedSchema(of: application)
                     }
                     _ = application.executeEmpty(batch, slot: slot, timestamp: timestamp)
+                    while application.isFiring { _ = application.takeExecuted() }
                     try heedSchema(of: application)
                     continue
                 }

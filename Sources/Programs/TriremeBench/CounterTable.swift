@@ -18,6 +18,8 @@ package struct CounterTable: ~Copyable {
     private let words: UnsafeMutablePointer<UInt64>
     /// Old pages of a snapshot that is being written: a second table, of which only those pages are touched that are set aside.
     private var shadow: CounterShadow?
+    /// The last snapshot's. Fresh memory would cost the reactor 4,096 page faults in each snapshot.
+    private var spare: CounterShadow?
     package private(set) var count = 0
 
     package init() {
@@ -100,8 +102,11 @@ package struct CounterTable: ~Copyable {
 
     package var isWalking: Bool { shadow != nil }
     package var setAsideBytes: Int { (shadow?.setAside ?? 0) * Self.pageWords * 8 }
-    package mutating func beginWalk() { shadow = CounterShadow(pages: Self.pages, words: Self.entries * 2) }
-    package mutating func endWalk() { shadow = nil }
+    package mutating func beginWalk() {
+        shadow = shadow ?? spare.take() ?? CounterShadow(pages: Self.pages, words: Self.entries * 2)
+        shadow?.reset(pages: Self.pages)
+    }
+    package mutating func endWalk() { spare = shadow.take() ?? spare }
 
     /// As ``value(of:)`` while a snapshot is being written: a page that it has not reached is set aside before it changes.
     @inline(__always)
@@ -167,8 +172,11 @@ private final class CounterShadow {
 
     init(pages: Int, words count: Int) {
         isSetAside = .allocate(capacity: pages)
-        isSetAside.initialize(repeating: false, count: pages)
         words = .allocate(capacity: count)
+    }
+    func reset(pages: Int) {
+        (next, setAside) = (0, 0)
+        isSetAside.initialize(repeating: false, count: pages)
     }
     deinit {
         words.deallocate()

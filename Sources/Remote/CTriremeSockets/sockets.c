@@ -5,8 +5,6 @@
 
 #include <netinet/in.h>
 #include <poll.h>
-#include <pthread.h>
-#include <signal.h>
 #include <sys/socket.h>
 
 int trm_socket_accept(int listener, void *peer, uint32_t bytes) {
@@ -22,13 +20,4 @@ void trm_socket_wait(int socket, bool wants_to_write, int bell, uint64_t nanosec
 void trm_sockets_wait(void *polls, uint32_t count, uint64_t nanoseconds) {
     struct timespec limit = {(time_t)(nanoseconds / 1000000000), (long)(nanoseconds % 1000000000)};
     ppoll(polls, count, &limit, NULL);
-}
-
-void trm_socket_thread_begin(const char *name) {
-    sigset_t blocked;
-    sigfillset(&blocked);
-    const int faults[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGTRAP, SIGABRT};
-    for (unsigned place = 0; place < sizeof faults / sizeof *faults; place++) sigdelset(&blocked, faults[place]);
-    pthread_sigmask(SIG_BLOCK, &blocked, NULL);
-    pthread_setname_np(pthread_self(), name);
 }

@@ -1,4 +1,5 @@
 // A cluster on other hosts, for tasks, with bytes.
+import TriremeAwaits
 
 /// Sends commands, reads and subscriptions to a cluster. Any number of tasks may share it, and their requests share messages.
 ///
@@ -43,44 +44,42 @@ public final class RemoteCluster: Sendable {
     ///   - deadline: the command is not executed after it.
     ///   - timeout: ends the waiting, and does not stop the command. ``RemoteSettings/timeout`` holds too.
     /// - Throws: `outcomeUnknown` or `replyDropped` when it may have been executed or was. With every other code it was not.
-    public func submit(_ command: [UInt8], deadline: Deadline? = nil, timeout: Duration? = nil)
+    @inlinable public nonisolated(nonsending) func submit(
+        _ command: [UInt8], deadline: Deadline? = nil, timeout: Duration? = nil
+    )
         async throws(TriremeError) -> [UInt8]
     {
         try await submitWithPosition(command, deadline: deadline, timeout: timeout).reply
     }
     /// As ``submit(_:deadline:timeout:)``, and with the position at which the command was executed.
-    public func submitWithPosition(
+    @inlinable @inline(__always) public nonisolated(nonsending) func submitWithPosition(
         _ command: [UInt8], deadline: Deadline? = nil, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
-        try await reply(to: Call(command: command, deadline: deadline, timeout: timeout))
+        try await thread.call(deadline: deadline, timeout: timeout).reply(to: command, keeping: self)
     }
 
     /// Reads the state at one replica. A read that throws had no effect.
-    public func read(_ query: [UInt8], _ strength: ReadStrength = .linearizable, timeout: Duration? = nil)
+    @inlinable public nonisolated(nonsending) func read(
+        _ query: [UInt8], _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
+    )
         async throws(TriremeError) -> [UInt8]
     {
         try await readWithPosition(query, strength, timeout: timeout).reply
     }
     /// As ``read(_:_:timeout:)``, and with the position of the state that was read.
-    public func readWithPosition(
+    @inlinable @inline(__always) public nonisolated(nonsending) func readWithPosition(
         _ query: [UInt8], _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
-        try await reply(to: Call(query, deadline: nil, strength: strength, timeout: timeout))
-    }
-
-    func reply(to call: Call) async throws(TriremeError) -> Call.Reply {
-        // Its end would close the thread.
-        defer { extendLifetime(self) }
-        return try await call.reply(from: thread)
+        try await thread.call(reading: strength, timeout: timeout).reply(to: query, keeping: self)
     }
 
     /// The events after a position, and then each new one. For `nil` it begins with the cluster's very first event.
     public func events(after position: FeedPosition?) -> RemoteFeed<[UInt8]> {
-        RemoteFeed(cluster: self, kind: .events, start: .after(position)) { $0.value }
+        RemoteFeed(cluster: self, kind: .events, after: position) { bytes, _, _ in Array(bytes) }
     }
     /// The executed commands after a position, and then each new one. The replicas have to keep commands.
     public func commands(after position: FeedPosition?) -> RemoteFeed<[UInt8]> {
-        RemoteFeed(cluster: self, kind: .commands, start: .after(position)) { $0.value }
+        RemoteFeed(cluster: self, kind: .commands, after: position) { bytes, _, _ in Array(bytes) }
     }
 
     /// Ends the session and the connection. Commands in flight get `outcomeUnknown`, and later calls `stopped`.

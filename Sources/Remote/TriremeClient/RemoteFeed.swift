@@ -11,8 +11,17 @@ public struct RemoteFeed<Value: Sendable>: AsyncSequence, Sendable {
     let cluster: RemoteCluster
     let kind: FeedKind
     var start: FeedStart
+    let decode: Decode
+
     /// Returns `nil` to leave an entry out.
-    let decode: @Sendable (FeedBuffer.Entry) throws(TriremeError) -> Value?
+    @usableFromInline typealias Decode =
+        @Sendable (UnsafeRawBufferPointer, FeedPosition, _ version: Int) throws(TriremeError) -> Value?
+
+    @usableFromInline init(
+        cluster: RemoteCluster, kind: FeedKind, after position: FeedPosition?, decode: @escaping Decode
+    ) {
+        (self.cluster, self.kind, start, self.decode) = (cluster, kind, .after(position), decode)
+    }
 
     /// The same feed with another beginning, such as ``FeedStart/oldestKept`` or ``FeedStart/newest``.
     public func starting(at start: FeedStart) -> RemoteFeed {
@@ -23,32 +32,43 @@ public struct RemoteFeed<Value: Sendable>: AsyncSequence, Sendable {
 
     /// Each iterator is one subscription, until it is dropped.
     public func makeAsyncIterator() -> AsyncIterator {
-        AsyncIterator(feed: self, subscription: RemoteSubscription(to: kind, from: start, of: cluster))
+        AsyncIterator(decode: decode, subscription: RemoteSubscription(to: kind, from: start, of: cluster))
     }
 
     /// One pass over a feed.
     public struct AsyncIterator: AsyncIteratorProtocol {
-        fileprivate let feed: RemoteFeed
-        fileprivate let subscription: RemoteSubscription
-        fileprivate var entries: ArraySlice<FeedBuffer.Entry> = []
+        @usableFromInline let decode: Decode
+        @usableFromInline let subscription: RemoteSubscription
+        @usableFromInline var chunk: FeedChunk = FeedChunk()
+        /// Of the chunk's next entry.
+        @usableFromInline var place: Int = 0
 
         /// The next entry; `nil` when the task is cancelled.
-        public mutating func next(isolation actor: isolated (any Actor)?) async throws(TriremeError) -> Element? {
+        @inlinable public mutating func next(isolation actor: isolated (any Actor)?) async throws(TriremeError)
+            -> Element?
+        {
             while !Task.isCancelled {
-                if let entry = entries.first {
-                    // An entry that does not decode stays, so every later call throws too.
-                    let value = try feed.decode(entry)
-                    entries.removeFirst()
-                    guard let value else { continue }
-                    return FeedEntry(
-                        position: entry.position, timestamp: entry.timestamp, session: entry.session,
-                        version: entry.version, value: value)
+                guard place < chunk.entries.count else {
+                    (chunk, place) = (try await subscription.next(isolation: actor).chunk, 0)
+                    continue
                 }
-                entries = try await subscription.next(isolation: actor).entries[...]
+                let entry: FeedEntry<Range<Int>> = chunk.entries[place]
+                // An entry that does not decode stays, so every later call throws too.
+                let value: Value? = try decoded(entry)
+                place += 1
+                if let value { return FeedChunk.entry(entry, with: value) }
             }
             return nil
         }
         /// The next entry; `nil` when the task is cancelled.
-        public mutating func next() async throws(TriremeError) -> Element? { try await next(isolation: nil) }
+        @inlinable public mutating func next() async throws(TriremeError) -> Element? { try await next(isolation: nil) }
+
+        @inlinable func decoded(_ entry: FeedEntry<Range<Int>>) throws(TriremeError) -> Value? {
+            try chunk.bytes.withUnsafeBufferPointer { (bytes) throws(TriremeError) in
+                try decode(
+                    UnsafeRawBufferPointer(rebasing: UnsafeRawBufferPointer(bytes)[entry.value]), entry.position,
+                    entry.version)
+            }
+        }
     }
 }

@@ -1,5 +1,6 @@
 // A hold that a consumer on another host makes and advances.
 import Synchronization
+import TriremeAwaits
 import TriremeClientProtocol
 
 /// Makes every replica keep a feed's entries after a position, so that a consumer that was away misses none. With shards, each shard gets
@@ -105,8 +106,7 @@ public final class RemoteHold: Sendable {
                 state.links[shard.id] = link
                 return link
             }
-            _ = try await link.reply(
-                to: Call([], deadline: nil, strength: nil, hold: request, timeout: settings.timeout))
+            _ = try await link.thread.call(for: request, timeout: settings.timeout).reply(to: [], keeping: link)
             return nil
         } catch { return error.isShardRemoval ? nil : error }
     }

@@ -1,4 +1,5 @@
 // The registers of a cluster on other hosts, for tasks (docs/coding/registers.md).
+import TriremeAwaits
 
 /// Reads and changes registers through one host, and goes on at the next address when that host fails. Any number of tasks may share it.
 ///
@@ -53,9 +54,8 @@ public final class RemoteRegisters: Sendable {
         // The host gives up a little earlier, so that its reason arrives.
         let bytes = Self.calls.encode(RegisterCall(name, action, timeout: timeout * 0.9))
         let strength: ReadStrength? = if case .read = action { .linearizable } else { nil }
-        let call = Call(bytes, deadline: nil, strength: strength, isOfRegister: true, timeout: timeout)
-        let reply = try await call.reply(from: thread).reply
-        extendLifetime(self)
+        let reply = try await thread.call(ofRegisterReading: strength, timeout: timeout).reply(to: bytes, keeping: self)
+            .reply
         switch try? Self.replies.decode(reply) {
         case .done(let outcome): return outcome
         case .failed(let code, let message): throw TriremeError(TriremeError.Code(code), message)

@@ -1,4 +1,5 @@
 // A typed service on other hosts: values instead of bytes.
+import TriremeAwaits
 
 /// Sends a `ReplicatedService` its commands and queries, and follows its events. It works as a ``RemoteCluster`` does.
 ///
@@ -21,55 +22,42 @@ public struct RemoteService<Service: ReplicatedService>: ServiceEndpoint {
     }
 
     /// Submits a command, again if need be, and waits for its reply. It is executed once at most, and not after the deadline.
-    @inlinable @discardableResult public func submit(
+    @inlinable @discardableResult public nonisolated(nonsending) func submit(
         _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
     ) async throws(TriremeError) -> Service.Reply {
-        let call = Call(command: coder.wires.command.encode(command), deadline: deadline, timeout: timeout)
-        await call.run(on: raw.thread)
-        extendLifetime(raw)
-        var quick: Service.Reply?
-        do { try call.withReply { quick = coder.wires.reply.value(from: $0) } } catch {
-            throw coder.explain(error, of: call.bytes)
-        }
-        if let quick { return quick }
-        return try coder.reply(call.reply().reply, to: call.bytes)
+        try await submitWithPosition(command, deadline: deadline, timeout: timeout).reply
     }
 
     /// Submits a command, again if need be, and waits for its reply. It is executed once at most, and not after the deadline.
     /// It also returns the position at which the command was executed.
-    public func submitWithPosition(
+    @inlinable @inline(__always) public nonisolated(nonsending) func submitWithPosition(
         _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
-        let bytes = coder.wires.command.encode(command)
-        return try await coder.reply(to: bytes) { () throws(TriremeError) in
-            try await raw.submitWithPosition(bytes, deadline: deadline, timeout: timeout)
-        }
+        let call: AwaitedCall = try raw.thread.call(deadline: deadline, timeout: timeout)
+        coder.fill(call, with: command)
+        await call.run(keeping: raw)
+        return (try coder.reply(of: call), call.position)
     }
 
     /// Asks the state at one replica. A query that throws had no effect.
     /// It also returns the position of the state that has answered. The events after it are those that the answer lacks.
-    public func queryWithPosition(
+    @inlinable @inline(__always) public nonisolated(nonsending) func queryWithPosition(
         _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition) {
-        let bytes = coder.wires.query.encode(query)
-        return try await coder.answer(to: bytes) { () throws(TriremeError) in
-            try await raw.readWithPosition(bytes, strength, timeout: timeout)
-        }
+        try await coder.answer(to: query, by: raw.thread.call(reading: strength, timeout: timeout), keeping: raw)
     }
 
     /// The events after a position, and then each new one. It throws `unsupportedVersion` for an event that this program cannot decode.
-    public func events(after position: FeedPosition?) -> RemoteFeed<Service.Event> {
-        RemoteFeed(cluster: raw, kind: .events, start: .after(position)) { [coder] (entry) throws(TriremeError) in
-            let bytes = entry.value
-            return try bytes.span.bytes.withUnsafeBytes { (bytes) throws(TriremeError) in
-                try coder.event(bytes, at: entry.position)
-            }
+    @inlinable public func events(after position: FeedPosition?) -> RemoteFeed<Service.Event> {
+        RemoteFeed(cluster: raw, kind: .events, after: position) { [coder] (bytes, position, _) throws(TriremeError) in
+            try coder.event(bytes, at: position)
         }
     }
     /// The commands that the service has executed after a position, and then each new one. It throws as the events do.
     public func commands(after position: FeedPosition?) -> RemoteFeed<Service.Command> {
-        RemoteFeed(cluster: raw, kind: .commands, start: .after(position)) { [coder] (entry) throws(TriremeError) in
-            try coder.command(entry)
+        RemoteFeed(cluster: raw, kind: .commands, after: position) {
+            [coder] (bytes, position, version) throws(TriremeError) in
+            try coder.command(bytes, at: position, inForce: version)
         }
     }
 

@@ -9,7 +9,7 @@
 public struct RemoteShardedService<Service: ShardedService>: ServiceEndpoint {
     /// The same client in the raw layer.
     public let raw: RemoteShards
-    private let router: ServiceRouter<Service>
+    @usableFromInline let router: ServiceRouter<Service>
 
     /// Returns once a host has told the map.
     ///
@@ -29,7 +29,7 @@ public struct RemoteShardedService<Service: ShardedService>: ServiceEndpoint {
 
     /// Submits a command to its shard, again if need be, and waits for its reply. It is executed once at most.
     /// One that commutes goes to the home shard of the first host that has answered. It also returns the command's position in its shard.
-    public func submitWithPosition(
+    @inlinable @inline(__always) public nonisolated(nonsending) func submitWithPosition(
         _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
         try await router.submit(command, deadline: deadline, timeout: timeout)
@@ -44,7 +44,7 @@ public struct RemoteShardedService<Service: ShardedService>: ServiceEndpoint {
 
     /// Asks the state of the query's shard. A query that throws had no effect.
     /// It also returns the position of the state that has answered.
-    public func queryWithPosition(
+    @inlinable @inline(__always) public nonisolated(nonsending) func queryWithPosition(
         _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition) {
         try await router.query(query, strength, timeout: timeout)

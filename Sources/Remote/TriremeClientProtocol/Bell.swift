@@ -40,30 +40,3 @@ package func checked(_ descriptor: Int32) throws(TriremeError) -> Int32 {
         "no file descriptor could be made (\(String(cString: strerror(errno)))): raise the limit of open files (ulimit -n)"
     )
 }
-
-/// Runs `body` on a new thread that nobody joins.
-package func detachThread(named name: String, _ body: @escaping @Sendable () -> Void) throws(TriremeError) {
-    final class Job {
-        let run: () -> Void
-        init(_ run: @escaping () -> Void) { self.run = run }
-    }
-    let job = Unmanaged.passRetained(
-        Job {
-            trm_socket_thread_begin(name)
-            body()
-        })
-    var thread = pthread_t()
-    let result = pthread_create(
-        &thread, nil,
-        { job in
-            Unmanaged<Job>.fromOpaque(job!).takeRetainedValue().run()
-            return nil
-        }, job.toOpaque())
-    guard result == 0 else {
-        job.release()
-        throw TriremeError(
-            .unsupportedMachine,
-            "the thread \(name) could not be started (errno \(result)): raise the limit of processes (ulimit -u)")
-    }
-    pthread_detach(thread)
-}

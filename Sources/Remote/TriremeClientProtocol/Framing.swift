@@ -96,7 +96,7 @@ struct FieldReader {
 
     init(_ body: UnsafeRawBufferPointer) { rest = body }
 
-    mutating func bytes(_ count: Int) throws(Malformed) -> UnsafeRawBufferPointer {
+    @inline(__always) mutating func bytes(_ count: Int) throws(Malformed) -> UnsafeRawBufferPointer {
         guard count <= rest.count else { throw Malformed("a message ends within a field") }
         defer { rest = UnsafeRawBufferPointer(rebasing: rest[count...]) }
         return UnsafeRawBufferPointer(rebasing: rest[..<count])

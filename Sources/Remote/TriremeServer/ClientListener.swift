@@ -76,6 +76,8 @@ public final class ClientListener: Sendable {
         defer { dismissChangedUsers() }
         try gate.reload()
     }
+    /// How often the replica's own thread has served this listener's clients.
+    package var stepsOnReactor: Int { mailbox.shift.stepCount.load(ordering: .relaxed) }
     func dismissChangedUsers() { mailbox.post { $0.dismissChangedUsers() } }
 
     /// Closes the port and all connections, and waits for that. The clients go on at other members.

@@ -76,6 +76,10 @@ final class FeedSender: Sendable {
                 // One task writes both, so a mark follows all entries before its time ◆.
                 while let entry, !Task.isCancelled, !write(Self.message(entry, id: id)) { await waitForRoom() }
                 while let passed, !Task.isCancelled, !write(.passed(id: id, time: passed)) { await waitForRoom() }
+                while let time = writeReady(of: &entries.pass, id: id) {
+                    let passed: UInt64? = request.answer(at: time)
+                    while let passed, !Task.isCancelled, !write(.passed(id: id, time: passed)) { await waitForRoom() }
+                }
             }
         } catch {
             state.withLock { $0.ends.append((id, error)) }
@@ -99,6 +103,24 @@ final class FeedSender: Sendable {
         }
         if before == 0 { onNews() }
         return before < Self.bytesMaximum
+    }
+
+    /// Writes entries that need no waiting, under one lock. Returns the last one's time; `nil` if there was none, or no room.
+    private func writeReady(of pass: inout FeedPass, id: UInt64) -> UInt64? {
+        var time: UInt64?
+        let wasEmpty: Bool = state.withLock { state in
+            let (messages, before): (StreamBuffer, Int) = (state.messages, state.messages.count)
+            // In parts, so that other feeds and the listener's thread get their turns.
+            while messages.count < min(before + Self.bytesMaximum / 2, Self.bytesMaximum),
+                let entry = pass.nextIfReady()
+            {
+                ReplicaMessage.entry(id: id, entry).write(to: messages)
+                time = entry.timestamp
+            }
+            return before == 0
+        }
+        if wasEmpty, time != nil { onNews() }
+        return time
     }
 
     private func waitForRoom() async {

@@ -2,17 +2,18 @@
 import CTriremeSockets
 import Glibc
 import Trireme
+import TriremeAwaits
 import TriremeClientProtocol
 import TriremeCore
 
-/// Only its thread uses it after ``start()``.
+/// Only its thread uses it after ``start()``, or the reactor to which that thread has lent it (``ReactorShift``).
 final class ListenerLoop: @unchecked Sendable {
     /// The ids of connections follow these in epoll's events.
     private static let socketID: UInt64 = 0
     private static let bellID: UInt64 = 1
     private static let tickNanoseconds: UInt64 = UInt64(ClientProtocol.statusMilliseconds.lowerBound) * 1_000_000
     private static let ticksBetweenShrinking: Int = 50
-    /// Between the ticks of a host's or a shard's port without connections. A host may have 65 such ports.
+    /// Between the ticks of a port without connections. A host may have 65 such ports.
     private static let idleTickNanoseconds: UInt64 = 1_000_000_000
 
     private let mailbox: Mailbox
@@ -34,6 +35,8 @@ final class ListenerLoop: @unchecked Sendable {
     private var outputWasLowAt: UInt64 = monotonicNanoseconds()
     private var largeBytes: Int = 0
     private var ticks: Int = 0
+    private var load: ListenerLoad = ListenerLoad()
+    private var isLent: Bool = false
     private var isAccepting: Bool = true
     private var isStopped: Bool = false
     /// Once the shard was removed, no more requests are taken. A client gets this after its last outcome, and sends the rest elsewhere.
@@ -62,9 +65,10 @@ final class ListenerLoop: @unchecked Sendable {
         var events = [epoll_event](repeating: epoll_event(), count: 256)
         var tickedAt = monotonicNanoseconds()
         while !isStopped {
-            let isIdle = connections.isEmpty && isAccepting && signpost?.directory != nil
+            let isIdle = connections.isEmpty && isAccepting
             let tickAt = tickedAt + (isIdle ? Self.idleTickNanoseconds : Self.tickNanoseconds)
-            let wait = touched.isEmpty ? (tickAt - min(tickAt, monotonicNanoseconds())) / 1_000_000 + 1 : 0
+            let wasLent: Bool = lendToReactor(until: tickAt)
+            let wait = touched.isEmpty && !wasLent ? (tickAt - min(tickAt, monotonicNanoseconds())) / 1_000_000 + 1 : 0
             let count = epoll_wait(epoll, &events, Int32(events.count), Int32(wait))
             for event in events[..<max(0, Int(count))] { handle(event) }
             if case let now = monotonicNanoseconds(), now >= tickAt {
@@ -74,6 +78,7 @@ final class ListenerLoop: @unchecked Sendable {
             }
             serveTouched()
         }
+        mailbox.shift.end()
         sockets = []
         for connection in connections.values {
             connection.dismiss(TriremeError(.unavailable, "it has stopped serving clients"))
@@ -82,6 +87,38 @@ final class ListenerLoop: @unchecked Sendable {
         }
         (touched, held, signpost) = ([], [], nil)
         mailbox.close()
+    }
+
+    // MARK: On the reactor
+
+    private var mayBeLent: Bool { load.isLight && touched.isEmpty && held.isEmpty && removal == nil && !isStopped }
+
+    /// Returns whether it has.
+    private func lendToReactor(until tickAt: UInt64) -> Bool {
+        guard mayBeLent, !connections.isEmpty, let served, served.requests != nil,
+            mailbox.shift.prepare(at: served.replica, epoll: epoll)
+        else { return false }
+        isLent = true
+        mailbox.shift.lend(nanoseconds: tickAt - min(tickAt, monotonicNanoseconds()), stepOnReactor)
+        isLent = false
+        takeNews()
+        return true
+    }
+
+    /// What it leaves, the thread finds in epoll or in the lists.
+    private func stepOnReactor(isReadable: Bool) -> Bool {
+        if isReadable {
+            withUnsafeTemporaryAllocation(of: epoll_event.self, capacity: 16) { events in
+                guard let first = events.baseAddress else { return }
+                for event in events[..<max(0, Int(epoll_wait(epoll, first, Int32(events.count), 0)))] {
+                    if connections[event.data.u64]?.stage == .open { handle(event) } else { load.disturb() }
+                }
+            }
+        } else {
+            takeOutcomes()
+        }
+        if load.isLight { serveTouched() }
+        return mayBeLent
     }
 
     // MARK: What other threads post
@@ -136,6 +173,8 @@ final class ListenerLoop: @unchecked Sendable {
             touch(connection)
             guard event.events & ~EPOLLOUT.rawValue != 0 else { return }
             guard connection.events & EPOLLIN.rawValue != 0 else { return close(connection) }
+            let received = connection.stream.received
+            defer { load.count(bytes: Int(connection.stream.received - received)) }
             do {
                 if try connection.stream.receive(), connection.stage == .open {
                     connection.since = monotonicNanoseconds()
@@ -148,11 +187,17 @@ final class ListenerLoop: @unchecked Sendable {
     }
 
     private func takeNews() {
+        takeOutcomes()
+        for job in mailbox.take() {
+            load.disturb()
+            job(self)
+        }
+    }
+    private func takeOutcomes() {
         // Asked first, since the last outcomes come before the end.
         if served?.hasEnded == true { isStopped = true }
         touchHeld()
         served?.requests?.deliver(takesAnswers: outputBytes <= limits.crowdedOutputBytes, touch)
-        for job in mailbox.take() { job(self) }
     }
 
     private func accept(at socket: ListeningSocket) {
@@ -179,6 +224,7 @@ final class ListenerLoop: @unchecked Sendable {
     private func tick(_ now: UInt64) {
         accept(true)
         ticks += 1
+        load.tick()
         served?.requests?.shed(among: connections.values, now: now).forEach(touch)
         guard !connections.isEmpty else {
             outputWasLowAt = now
@@ -258,6 +304,7 @@ final class ListenerLoop: @unchecked Sendable {
             if connection.stage != .closed { serve(connection) }
         }
         touched.removeFirst(count)
+        if count > 0 { load.endTurn(requestsInFlight: served?.requests?.inFlight ?? 0) }
         // One more try finds a buffer that came before the reactor saw this.
         if served?.requests?.want(buffers: !held.isEmpty) == true { touchHeld() }
     }
@@ -272,9 +319,14 @@ final class ListenerLoop: @unchecked Sendable {
                 if connection.stage == .open { stream.input.removeFirst(stream.input.count) }
                 if connection.hasAnsweredAll { connection.dismiss(removal) }
             } else if let requests = served?.requests {
-                try read(from: connection) { (message) throws(Malformed) in try requests.take(message, from: connection)
+                try read(from: connection) { (message) throws(Malformed) in
+                    if !requests.isQuick(message, from: connection) { load.disturb() }
+                    guard !isLent || load.isLight else {
+                        touch(connection)
+                        return false
+                    }
+                    return try requests.take(message, from: connection)
                 }
-
             } else if let registers = signpost?.registers {
                 try read(from: connection) { (message) throws(Malformed) in
                     try registers.take(message, from: connection, mailbox)
@@ -295,6 +347,7 @@ final class ListenerLoop: @unchecked Sendable {
         if let served { connection.sayGoodbyeIfDue(served.bulletin) }
         let (hadRoom, sent) = (connection.hasOutputRoom, stream.sent)
         do { try stream.flush() } catch { return close(connection) }
+        load.count(bytes: Int(stream.sent - sent))
         if stream.isBlocked, stream.sent > sent { connection.drainedAt = monotonicNanoseconds() }
         if connection.stage == .leaving {
             // To close with unread input would reset the connection, and the client might lose the goodbye.

@@ -8,6 +8,7 @@ final class Mailbox: Sendable {
     typealias Job = @Sendable (ListenerLoop) -> Void
 
     let bell: Bell
+    let shift: ReactorShift = ReactorShift()
     /// `nil` once the thread has ended.
     private let jobs: Mutex<[Job]?> = Mutex([])
 
@@ -17,6 +18,9 @@ final class Mailbox: Sendable {
         jobs.withLock { $0?.append(job) }
         bell.ring()
     }
+
+    /// The reactor's thread.
+    func noteOutcomes() { if !shift.takeOutcomes() { bell.ring() } }
 
     func take() -> [Job] { jobs.withLock { exchange(&$0, with: []) ?? [] } }
     func close() { _ = jobs.withLock { $0.take() } }

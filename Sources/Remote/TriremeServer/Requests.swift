@@ -25,13 +25,22 @@ final class Requests {
     init(_ replica: Replica, _ mailbox: Mailbox) throws(TriremeError) {
         (self.replica, self.mailbox, owner) = (replica, mailbox, replica.host.schemas?.owner)
         shedder = LoadShedder(replica.host.clients.overload)
-        commands = try SharedClient(replica, bell: mailbox.bell)
+        commands = try SharedClient(replica, mailbox)
         readers = try (0..<RequestQueue.commands.index).map { (_) throws(TriremeError) in
-            try SharedClient(replica, bell: mailbox.bell)
+            try SharedClient(replica, mailbox)
         }
     }
 
     var hasReplicaEnded: Bool { commands.client.isStopped }
+    var inFlight: Int { readers.reduce(commands.client.outstanding) { $0 + $1.client.outstanding } }
+    /// Whether the message only goes into one of the replica's clients. At a shard, the service's own code finds its key, and that may hang.
+    func isQuick(_ message: ClientMessage, from connection: Connection) -> Bool {
+        switch message {
+        case .commands, .reads: owner == nil && !connection.claimsRanges
+        case .openSession, .keepAlive, .closeSession: true
+        default: false
+        }
+    }
     /// Returns whether that has changed.
     func want(buffers: Bool) -> Bool { commands.want(buffers: buffers) }
 

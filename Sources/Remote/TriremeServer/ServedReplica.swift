@@ -7,7 +7,7 @@ final class ServedReplica {
     var bulletin: Bulletin
     /// A shard makes them for its first client, since many shards of a host may never get one.
     private(set) var requests: Requests?
-    private let replica: Replica
+    let replica: Replica
     private let mailbox: Mailbox
     private var logged: FatalRead?
 

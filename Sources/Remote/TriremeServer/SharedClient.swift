@@ -14,8 +14,10 @@ final class SharedClient {
     @exclusivity(unchecked) private var tickets: Fifo<Ticket> = Fifo()
     private var wantsBuffers: Bool = false
 
-    init(_ replica: Replica, bell: Bell) throws(TriremeError) {
-        client = try replica.host.client(outstanding: CommandID.window, senders: .connections) { bell.ring() }
+    init(_ replica: Replica, _ mailbox: Mailbox) throws(TriremeError) {
+        client = try replica.host.client(outstanding: CommandID.window, senders: .connections) {
+            mailbox.noteOutcomes()
+        }
         client.subscribe(toBuffers: false)
     }
 

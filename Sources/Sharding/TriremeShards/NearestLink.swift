@@ -27,7 +27,9 @@ final class NearestLink: ShardLink {
         try replica.host.schemas?.check.admit(command)
     }
 
-    func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) async throws(TriremeError) -> Reply {
+    nonisolated(nonsending) func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?)
+        async throws(TriremeError) -> Reply
+    {
         if let replica = try own() {
             do { return try await replica.submitWithPosition(command, deadline: deadline, timeout: timeout) } catch {
                 guard leaves(replica, after: error) else { throw error }
@@ -36,7 +38,9 @@ final class NearestLink: ShardLink {
         return try await remoteLink().submit(command, deadline: deadline, timeout: timeout)
     }
 
-    func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?) async throws(TriremeError) -> Reply {
+    nonisolated(nonsending) func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?)
+        async throws(TriremeError) -> Reply
+    {
         if let replica = try own() {
             do { return try await replica.readWithPosition(query, strength, timeout: timeout) } catch {
                 guard leaves(replica, after: error) else { throw error }

@@ -11,7 +11,7 @@ import TriremeExecution
 public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
     /// The same host in the raw layer, with the map, the failures, the restarts, and the changes of hosts and shards.
     public let raw: ShardHost
-    private let router: ServiceRouter<Service>
+    @usableFromInline let router: ServiceRouter<Service>
     var coder: ServiceCoder<Service> { router.coder }
 
     /// Starts the host's shards, as ``ShardHost`` does.
@@ -79,7 +79,9 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
 
     /// Submits a command to the shard of its key, and waits for its reply. One that commutes goes to the home shard of this host's site.
     /// It also returns the command's position in its shard's order.
-    public func submitWithPosition(_ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil)
+    @inlinable @inline(__always) public nonisolated(nonsending) func submitWithPosition(
+        _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
+    )
         async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition)
     {
         try await router.submit(command, deadline: deadline, timeout: timeout)
@@ -144,7 +146,7 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
 
     /// Asks the state of the query's shard. A query that throws had no effect.
     /// It also returns the position of the state that has answered.
-    public func queryWithPosition(
+    @inlinable @inline(__always) public nonisolated(nonsending) func queryWithPosition(
         _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     )
         async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition)
@@ -203,10 +205,10 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
 public struct ServiceShardSession<Service: ShardedService>: Sendable {
     /// The same session in the raw layer.
     public let raw: ShardSession
-    fileprivate let router: ServiceRouter<Service>
+    @usableFromInline let router: ServiceRouter<Service>
 
     /// Submits a command to the shard of its key, again if need be, and waits for its reply. It is executed once at most.
-    @discardableResult public func submit(
+    @inlinable @discardableResult public nonisolated(nonsending) func submit(
         _ command: Service.Command, deadline: Deadline? = nil, timeout: Duration? = nil
     )
         async throws(TriremeError) -> Service.Reply

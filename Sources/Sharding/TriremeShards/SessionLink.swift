@@ -26,7 +26,9 @@ final class SessionLink: ShardLink {
 
     var isConnected: Bool { reads.isConnected }
 
-    func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) async throws(TriremeError) -> Reply {
+    nonisolated(nonsending) func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?)
+        async throws(TriremeError) -> Reply
+    {
         let begin = ContinuousClock.now
         var timeLeft: Duration? { timeout.map { max(.zero, $0 - (.now - begin)) } }
         while true {
@@ -104,7 +106,9 @@ final class SessionLink: ShardLink {
         return true
     }
 
-    func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?) async throws(TriremeError) -> Reply {
+    nonisolated(nonsending) func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?)
+        async throws(TriremeError) -> Reply
+    {
         try await reads.read(query, strength, timeout: timeout)
     }
     func follow(_ kind: FeedKind, from start: FeedStart) throws(TriremeError) -> any ShardSource {

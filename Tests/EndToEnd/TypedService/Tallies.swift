@@ -9,10 +9,18 @@ struct Everything {
     var maybe: Int?, pair: (Int, String), id: UUID, price: Decimal, due: Date
 }
 
+/// What Python encodes without the library.
+struct Usual {
+    struct Flat { var low: Int16, high: UInt8, flag: Bool }
+    var id: UInt64, flat: Flat, pair: (Int, Int32), ratio: Double, text: String, bytes: [UInt8], items: [Flat],
+        maybe: Int?
+}
+
 struct Tallies: MovableService {
     enum Command: Evolving {
         case add(key: String, amount: Int, note: String?)
         case echo(Everything)
+        case store(Usual)
         case nothing
 
         static var edits: [TypeEdit] { [.added("add.note")] }
@@ -41,7 +49,7 @@ struct Tallies: MovableService {
             context.emit(Event(key: key, total: answer(key), note: note))
             return .total(answer(key))
         case .echo(let value): return .echoed(value)
-        case .nothing: return .nothing
+        case .store, .nothing: return .nothing
         }
     }
     func answer(_ key: String) -> Int { totals[key] ?? 0 }

@@ -37,3 +37,31 @@ func timersAgreeWithADictionary(ids: UInt64, timesMostlyRise: Bool) throws {
         try #require(timers.times == model && timers.digest == fresh.digest)
     }
 }
+
+/// So many that they need several runs or many parts. A copy keeps its timers meanwhile.
+@Test(arguments: [false, true]) func manyTimersFireInTheirOrder(rise: Bool) throws {
+    var (timers, model): (Timers, [UInt64: UInt64]) = (Timers(), [:])
+    func mixed(_ number: UInt64) -> UInt64 { (number &* 0x9E37_79B9_7F4A_7C15) >> 40 }
+    func set(_ id: UInt64, at time: UInt64) {
+        timers.set(id, at: time)
+        model[id] = time
+    }
+    for round in 0..<2 as Range<UInt64> {
+        for number in 0..<24_000 as Range<UInt64> {
+            set(round << 20 + 2 * number, at: rise ? number / 3 : mixed(number) % 5_000)
+        }
+        set(.max, at: .max)
+        let copy: (timers: Timers, model: [UInt64: UInt64]) = (timers, model)
+        // One whole run goes too.
+        for id in (0..<3_000).map({ round << 20 + mixed($0) % 48_000 }) + (8_000..<17_000).map({ round << 20 + $0 }) {
+            try #require(timers[id] == model[id])
+            let wasSet: Bool = timers.cancel(id)
+            try #require(wasSet == (model.removeValue(forKey: id) != nil))
+            if id > round << 20 + 17_000, id % 3 == 0 { set(id, at: mixed(id) % 5_000) }
+        }
+        #expect(timers.times == model && timers.count == model.count && copy.timers.times == copy.model)
+        let fired: [UInt64] = Array(AnyIterator { timers.takeDue(at: .max) })
+        #expect(fired == exchange(&model, with: [:]).sorted { ($0.value, $0.key) < ($1.value, $1.key) }.map(\.key))
+        #expect(timers.isEmpty && timers.digest == 0 && timers.next == nil)
+    }
+}

@@ -19,6 +19,33 @@ import TriremeServer
         withExtendedLifetime(cluster) {}
     }
 
+    /// Each kind of other work meets a loop that the reactor has, and takes it back to the listener's thread.
+    @Test func theReactorServesLoneRequestsAndLeavesTheRestToTheThread() async throws {
+        let cluster = try await TestCluster(members: 1, durability: .memory).listen()
+        let (listener, remote) = (cluster.listeners[0]!, try await RemoteCluster(cluster.settings))
+        var count: UInt64 = 0
+        func submit(_ command: [UInt8] = [], at remote: RemoteCluster) async throws {
+            count += 1
+            #expect(tally(try await remote.submit(command)) == count)
+            #expect(tally(try await remote.read([])) == count)
+        }
+        func reachReactor() async throws {
+            let before = listener.stepsOnReactor
+            while listener.stepsOnReactor < before + 20 { try await submit(at: remote) }
+        }
+        try await reachReactor()
+        try await submit(at: RemoteCluster(cluster.settings))
+        try await reachReactor()
+        try await submit([UInt8](repeating: 1, count: 1 << 20), at: remote)
+        try await reachReactor()
+        #expect(try await remote.read([255]).count == 8 + 255 << 12)
+        try await reachReactor()
+        for try await event in remote.events(after: nil).prefix(1) { #expect(tally(event.value) == 1) }
+        try await reachReactor()
+        cluster.stop(0)
+        listener.stop()
+    }
+
     @Test func aMessageBeyondTheLimitIsRefusedByItsHeader() async throws {
         let cluster = try await TestCluster(members: 1, durability: .memory).listen()
         let client = try BareConnection(cluster.listeners[0]!)

@@ -11,11 +11,15 @@ public final class Agent: Sendable {
     private let ending: ReplicaEnding
     private let process: pid_t = getpid()
 
-    /// - Parameter work: owns the client of `port`.
+    /// - Parameter work: owns the client of `port`. Without a port, it is a guest (`AgentSeat`).
     package init(
-        at host: ReplicaHost, port: ClientPort, watching descriptor: Int32?, _ work: @escaping (inout AgentTurn) -> Void
+        at host: ReplicaHost, port: ClientPort?, watching descriptor: Int32?,
+        _ work: @escaping (inout AgentTurn) -> Void
     ) throws(TriremeError) {
-        seat = AgentSeat(port: port, descriptor: try descriptor.map(Self.duplicate) ?? -1, work: work)
+        let watched: Int32 = try descriptor.map(Self.duplicate) ?? -1
+        seat =
+            port.map { AgentSeat(port: $0, descriptor: watched, work: work) }
+            ?? AgentSeat(guestOf: host.reactor.waker, descriptor: watched, work: work)
         (agents, reactor, ending) = (host.clients.agents, host.reactor, host.ending)
         switch agents.add(seat) {
         case .tooMany:

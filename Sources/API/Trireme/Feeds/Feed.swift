@@ -37,7 +37,7 @@ public struct Feed<Value: Sendable>: AsyncSequence, Sendable {
 
     /// One pass over a feed.
     public struct AsyncIterator: AsyncIteratorProtocol {
-        @usableFromInline var pass: FeedPass
+        @usableFromInline package var pass: FeedPass
         @usableFromInline let decode: Decode
         /// No entry that follows is earlier.
         package var passedTime: UInt64 { pass.passedTime }

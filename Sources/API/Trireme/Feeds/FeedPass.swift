@@ -2,9 +2,9 @@
 import TriremeExecution
 
 /// The part of a feed's iterator that is not generic, and so looks up no type metadata for an entry.
-@usableFromInline struct FeedPass {
+@usableFromInline package struct FeedPass {
     /// The bytes are valid until the next call.
-    @usableFromInline typealias Entry = FeedEntry<UnsafeRawBufferPointer>
+    @usableFromInline package typealias Entry = FeedEntry<UnsafeRawBufferPointer>
 
     private let replica: Replica
     private let kind: FeedKind
@@ -30,7 +30,7 @@ import TriremeExecution
     }
 
     /// Returns the next entry if there is one already. Otherwise `next` finds the reason again.
-    @usableFromInline mutating func nextIfReady() -> Entry? {
+    @usableFromInline package mutating func nextIfReady() -> Entry? {
         guard isStartChecked, !Task.isCancelled, case nil = decodingError, !isRefused,
             case .entry(let entry, let bytes) = reader.next()
         else { return nil }

@@ -55,11 +55,15 @@ package final class TimeRequest: Sendable {
         }
         guard !Task.isCancelled else { return nil }
         if entry == nil, let refusal = state.withLock({ $0.refusal }) { throw refusal }
-        let passed = entry?.timestamp ?? feed.passedTime
-        return state.withLock { state in
-            guard passed > state.time ?? .max else { return (entry, nil) }
+        return (entry, answer(at: entry?.timestamp ?? feed.passedTime))
+    }
+
+    /// The feed has passed this time. Returns it if that ends the request.
+    package func answer(at passed: UInt64) -> UInt64? {
+        state.withLock { state in
+            guard passed > state.time ?? .max else { return nil }
             state.time = nil
-            return (entry, passed)
+            return passed
         }
     }
 

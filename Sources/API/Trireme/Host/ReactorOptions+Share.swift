@@ -5,8 +5,6 @@ import TriremePlacement
 import TriremeRuntime
 
 extension HostShare {
-    /// Between two heartbeats of a shard at rest. A longer time saves little, and delays the replacement of a sequencer that has died.
-    static let restNanoseconds: UInt64 = 250_000_000
     /// With less, a member that has lost a few batches would need a snapshot.
     private static let leastRetainedBytes: Int = 8 << 20
 
@@ -18,10 +16,10 @@ extension ReactorOptions {
     /// Files that the process needs beside those of its shards: clients' connections, listeners, logs.
     private static let otherFiles: Int = 1_024
 
-    /// Lets the replica rest, take memory only as it needs it, and divide its catch-up with the other shards.
+    /// Lets the replica rest soon, take memory only as it needs it, and divide its catch-up with the other shards.
     mutating func take(_ share: HostShare) throws(TriremeError) {
         shard = (share.shard, share.shardsOnHost)
-        engine.core.timing.restNanoseconds = HostShare.restNanoseconds
+        engine.core.timing.restNanoseconds = Self.restNanoseconds
         engine.core.prefaults = false
         // The kernel fills them in turn, so heartbeats alone touch all of them.
         network.controlBuffers = 256

@@ -1,5 +1,7 @@
 // What a typed service embeds: a replica that takes and gives values instead of bytes.
 import Logging
+import Synchronization
+import TriremeAwaits
 import TriremeExecution
 
 /// One replica of a `ReplicatedService`.
@@ -84,43 +86,32 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
     ///
     /// - Throws: also `unsupportedVersion` while the command's version, case or field is not in force, and `invalidArgument` when the service has refused it
     ///   for another reason. It was not executed then.
-    @inlinable @discardableResult public func submit(
+    @inlinable @discardableResult public nonisolated(nonsending) func submit(
         _ command: Service.Command, id: CommandID? = nil, deadline: Deadline? = nil,
         durability: ReplyDurability = .quorum, whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> Service.Reply {
-        let bytes = coder.wires.command.encode(command)
-        try coder.owner?.admit(bytes, mayBeRetry: id != nil)
-        // A retry's first copy may have been executed at a replica that knows a later schema.
-        if id == nil { try check.admit(bytes) }
-        let submission = try raw.submission(
-            bytes, id: id, deadline: deadline, durability: durability, whenFull: whenFull,
-            timeout: timeout)
-        await submission.run()
-        extendLifetime(raw)
-        var quick: Service.Reply?
-        do { try submission.withReply { quick = coder.wires.reply.value(from: $0) } } catch {
-            throw coder.explain(error, of: submission.command)
-        }
-        if let quick { return quick }
-        return try coder.reply(submission.reply(), to: submission.command)
+        try await submitWithPosition(
+            command, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout
+        ).reply
     }
 
     /// As ``submit(_:id:deadline:durability:whenFull:timeout:)``, and with the command's position in the order.
-    public func submitWithPosition(
+    @inlinable @inline(__always) public nonisolated(nonsending) func submitWithPosition(
         _ command: Service.Command, id: CommandID? = nil, deadline: Deadline? = nil,
         durability: ReplyDurability = .quorum, whenFull: WhenFull = .wait, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
-        let bytes = coder.wires.command.encode(command)
-        try coder.owner?.admit(bytes, mayBeRetry: id != nil)
-        if id == nil { try check.admit(bytes) }
-        return try await coder.reply(to: bytes) { () throws(TriremeError) in
-            try await raw.submitWithPosition(
-                bytes, id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout)
-        }
+        let call: AwaitedCall = try raw.call(
+            id: id, deadline: deadline, durability: durability, whenFull: whenFull, timeout: timeout)
+        coder.fill(call, with: command)
+        try coder.owner?.admit(call.bytes, mayBeRetry: id != nil)
+        // A retry's first copy may have been executed at a replica that knows a later schema.
+        if id == nil, check.isNeeded.load(ordering: .relaxed) { try check.admit(call.bytes) }
+        await call.run(keeping: raw)
+        return (try coder.reply(of: call), call.position)
     }
 
     /// The form that `ServiceEndpoint` needs: without an id, and with the default durability.
-    @_disfavoredOverload public func submitWithPosition(
+    @inlinable @inline(__always) @_disfavoredOverload public nonisolated(nonsending) func submitWithPosition(
         _ command: Service.Command, deadline: Deadline?, timeout: Duration?
     )
         async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition)
@@ -161,13 +152,10 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
 
     /// Asks the state at this replica. Nothing is logged, and a query that throws may be repeated at any replica.
     /// It also returns the position of the state that has answered. The events after it are those that the answer lacks.
-    public func queryWithPosition(
+    @inlinable @inline(__always) public nonisolated(nonsending) func queryWithPosition(
         _ query: Service.Query, _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition) {
-        let bytes = coder.wires.query.encode(query)
-        return try await coder.answer(to: bytes) { () throws(TriremeError) in
-            try await raw.readWithPosition(bytes, strength, timeout: timeout)
-        }
+        try await coder.answer(to: query, by: raw.call(reading: strength, timeout: timeout), keeping: raw)
     }
 
     // MARK: The end

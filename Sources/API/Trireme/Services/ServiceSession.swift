@@ -1,4 +1,5 @@
 // A session that takes and gives values instead of bytes. For tasks.
+import TriremeAwaits
 
 /// Sends each command again until it has a final outcome, and the cluster executes it once. Any number of tasks may share it.
 ///
@@ -20,37 +21,38 @@ public struct ServiceSession<Service: ReplicatedService>: Sendable {
     public func use(_ replicas: [ServiceReplica<Service>]) throws(TriremeError) { try raw.use(replicas.map(\.raw)) }
 
     /// Submits a command, again if need be, and waits for its reply. It is executed once at most, and not after the deadline.
-    @inlinable @discardableResult public func submit(
+    @inlinable @discardableResult public nonisolated(nonsending) func submit(
         _ command: Service.Command, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
         timeout: Duration? = nil
     ) async throws(TriremeError) -> Service.Reply {
-        let bytes = coder.wires.command.encode(command)
-        try coder.owner?.admit(bytes)
-        guard let attempt = raw.beginAttempt(bytes, deadline: deadline, durability: durability, timeout: timeout) else {
-            return try await submitWithPosition(command, deadline: deadline, durability: durability, timeout: timeout)
-                .reply
-        }
-        await attempt.submission.run()
-        var quick: Service.Reply?
-        try? attempt.submission.withReply { quick = coder.wires.reply.value(from: $0) }
-        guard let quick else { return try await finish(attempt) }
-        raw.end(attempt)
-        return quick
-    }
-
-    @usableFromInline func finish(_ attempt: Session.Attempt) async throws(TriremeError) -> Service.Reply {
-        try await coder.reply(to: attempt.submission.command) { () throws(TriremeError) in try await raw.finish(attempt)
-        }
-        .reply
+        try await submitWithPosition(command, deadline: deadline, durability: durability, timeout: timeout).reply
     }
 
     /// As ``submit(_:deadline:durability:timeout:)``, and with the position at which the command was executed.
-    public func submitWithPosition(
+    @inlinable @inline(__always) public nonisolated(nonsending) func submitWithPosition(
         _ command: Service.Command, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
         timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
+        try coder.owner?.admit(coder.wires.command.encode(command))
+        guard let attempt = raw.beginAttempt(deadline: deadline, durability: durability, timeout: timeout) else {
+            return try await submitWhenPossible(command, deadline, durability, timeout)
+        }
+        coder.fill(attempt.call, with: command)
+        await attempt.call.run(keeping: attempt.replica)
+        guard let reply = attempt.call.value(coder.wires.reply) else { return try await finish(attempt) }
+        raw.end(attempt)
+        return (reply, attempt.call.position)
+    }
+
+    @usableFromInline nonisolated(nonsending) func finish(_ attempt: Session.Attempt) async throws(TriremeError) -> (
+        reply: Service.Reply, position: CommandPosition
+    ) {
+        try await coder.reply(to: attempt.call.bytes) { () throws(TriremeError) in try await raw.finish(attempt) }
+    }
+    @usableFromInline nonisolated(nonsending) func submitWhenPossible(
+        _ command: Service.Command, _ deadline: Deadline?, _ durability: ReplyDurability, _ timeout: Duration?
+    ) async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition) {
         let bytes = coder.wires.command.encode(command)
-        try coder.owner?.admit(bytes)
         return try await coder.reply(to: bytes) { () throws(TriremeError) in
             try await raw.submitWithPosition(bytes, deadline: deadline, durability: durability, timeout: timeout)
         }

@@ -1,6 +1,7 @@
 // Commands that are executed once, however often they have to be sent. For tasks.
 import CTrireme
 import Synchronization
+import TriremeAwaits
 import TriremeRuntime
 
 /// Numbers its commands, and sends each one again until it has a final outcome. Any number of tasks may share it.
@@ -102,16 +103,17 @@ public final class Session: Sendable {
     public func submitWithPosition(
         _ command: [UInt8], deadline: Deadline? = nil, durability: ReplyDurability = .quorum, timeout: Duration? = nil
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
-        guard let attempt = beginAttempt(command, deadline: deadline, durability: durability, timeout: timeout) else {
+        guard let attempt = beginAttempt(deadline: deadline, durability: durability, timeout: timeout) else {
             return try await submitWhenPossible(command, deadline: deadline, durability: durability, timeout: timeout)
         }
-        await attempt.submission.run()
+        attempt.call.fill(command)
+        await attempt.call.run(keeping: attempt.replica)
         return try await finish(attempt)
     }
 
     private func submitWhenPossible(
         _ command: [UInt8], deadline: Deadline?, durability: ReplyDurability, timeout: Duration?
-    ) async throws(TriremeError) -> Submission.Reply {
+    ) async throws(TriremeError) -> AwaitedCall.Reply {
         var backoff = Backoff(timeout: timeout)
         while true {
             if let request = try? prepare(command, deadline: deadline) {
@@ -159,7 +161,7 @@ public final class Session: Sendable {
     private func send(
         _ request: Request, isInDoubt: Bool, durability: ReplyDurability, backoff: Backoff,
         after failure: (Replica, TriremeError)? = nil
-    ) async throws(TriremeError) -> Submission.Reply {
+    ) async throws(TriremeError) -> AwaitedCall.Reply {
         defer { withExtendedLifetime(request) {} }
         return try await send(isInDoubt: isInDoubt, backoff: backoff, after: failure) {
             (replica, oldest, timeLeft) throws(TriremeError) in
@@ -174,17 +176,17 @@ public final class Session: Sendable {
 
     /// Most commands need only one attempt. That needs no ``Request``, and its caller suspends once, as for a command without a session.
     @usableFromInline struct Attempt {
-        @usableFromInline let submission: Submission
-        fileprivate let replica: Replica
+        @usableFromInline let call: AwaitedCall
+        @usableFromInline let replica: Replica
         fileprivate let number: UInt64
         fileprivate let deadline: Deadline?
         fileprivate let durability: ReplyDurability
         fileprivate let backoff: Backoff
     }
 
-    /// Returns `nil` if the session or its replica takes no command now. Otherwise run the submission, and then call ``end(_:)`` or ``finish(_:)``.
+    /// Returns `nil` if the session or its replica takes no command now. Otherwise fill and run its call, and then call ``end(_:)`` or ``finish(_:)``.
     @usableFromInline func beginAttempt(
-        _ command: [UInt8], deadline: Deadline?, durability: ReplyDurability, timeout: Duration?
+        deadline: Deadline?, durability: ReplyDurability, timeout: Duration?
     ) -> Attempt? {
         let backoff = Backoff(timeout: timeout)
         let taken: (id: CommandID, replica: Replica)? = state.withLock { state in
@@ -195,14 +197,14 @@ public final class Session: Sendable {
         }
         guard let (id, replica) = taken else { return nil }
         guard
-            let submission = try? replica.submission(
-                command, id: id, deadline: deadline, durability: durability, whenFull: .wait, timeout: timeout)
+            let call = try? replica.call(
+                id: id, deadline: deadline, durability: durability, whenFull: .wait, timeout: timeout)
         else {
             release(id.number)
             return nil
         }
         return Attempt(
-            submission: submission, replica: replica, number: id.number, deadline: deadline, durability: durability,
+            call: call, replica: replica, number: id.number, deadline: deadline, durability: durability,
             backoff: backoff)
     }
 
@@ -215,10 +217,10 @@ public final class Session: Sendable {
     ) {
         defer { end(attempt) }
         do {
-            return (try attempt.submission.reply(), attempt.submission.position(at: attempt.replica))
+            return (try attempt.call.reply(), attempt.call.position)
         } catch {
             let request = Request(
-                attempt.submission.command, number: attempt.number, deadline: attempt.deadline, session: self)
+                attempt.call.bytes, number: attempt.number, deadline: attempt.deadline, session: self)
             return try await send(
                 request, isInDoubt: false, durability: attempt.durability, backoff: attempt.backoff,
                 after: (attempt.replica, error))
@@ -268,8 +270,8 @@ public final class Session: Sendable {
     private func send(
         isInDoubt: Bool?, backoff: Backoff, after failure: (Replica, TriremeError)? = nil,
         _ attempt: (Replica, _ oldestUnanswered: UInt64, _ timeLeft: Duration?) async throws(TriremeError) ->
-            Submission.Reply
-    ) async throws(TriremeError) -> Submission.Reply {
+            AwaitedCall.Reply
+    ) async throws(TriremeError) -> AwaitedCall.Reply {
         var (isInDoubt, backoff, failure, failures) = (isInDoubt, backoff, failure, 0)
         state.withLock { $0.inFlight += 1 }
         defer { state.withLock { $0.inFlight -= 1 } }

@@ -1,12 +1,13 @@
-// The convenient way to a replica: one allocation and one continuation a command.
+// The convenient way to a replica: one allocation a command.
 import CTrireme
 import Synchronization
+import TriremeAwaits
 import TriremeRuntime
 
 /// Shares one client among any number of tasks.
 ///
-/// `state` is touched only under `lock`. Of the tasks, only the owner of `inbox` takes that lock. Outcomes come in the order of the requests.
-final class AsyncSubmitter: @unchecked Sendable {
+/// `state` is touched only under `lock`. Of the tasks in Swift's pool, only the owner of `inbox` takes that lock. Outcomes come in the order of the requests.
+final class AsyncSubmitter: CallTaker, @unchecked Sendable {
     private final class Held {
         @exclusivity(unchecked) var client: Client
         init(_ client: consuming Client) { self.client = client }
@@ -14,22 +15,18 @@ final class AsyncSubmitter: @unchecked Sendable {
     private struct State {
         var held: Held?
         /// What the client had no room for.
-        var queue = Submissions()
+        var queue = WaitingCalls()
         let groups: GroupQueue = GroupQueue()
         /// What the client has, each with a reference, oldest first. The oldest ones were there at the last patrol.
-        var inFlight: Fifo<Unmanaged<Submission>> = Fifo()
+        var inFlight: Fifo<Unmanaged<AwaitedCall>> = Fifo()
         var seenInFlight: Int = 0
         var oldestTag: UInt64 = 0
         var isPatrolled: Bool = false
-        /// What has a deadline.
-        var timed = Submissions()
         /// The earliest deadline for which a task sleeps; `UInt64.max` for none.
         var alarm = UInt64.max
         /// The reactor reports each free buffer, since the queue waits for one.
         var wantsBuffers: Bool = false
     }
-    /// A cancellation of a command in flight takes effect within twice this time.
-    private static let patrolNanoseconds: UInt64 = 10_000_000
     /// How often the inbox's owner drains it before a new task takes over. The owner's own task waits meanwhile.
     private static let drainsMaximum: Int = 16
     /// With thousands of tasks, their memory is in no cache when their replies come.
@@ -38,7 +35,7 @@ final class AsyncSubmitter: @unchecked Sendable {
     private let lock = Mutex(())
     @exclusivity(unchecked) private var state = State()
     private let overload: Overload
-    private let inbox = SubmissionInbox()
+    private let inbox = CallInbox()
     /// No new commands are taken.
     private let isRetired: Atomic<Bool> = Atomic(false)
     private let isPosted = Atomic(false)
@@ -51,26 +48,26 @@ final class AsyncSubmitter: @unchecked Sendable {
         lock.withLock { _ in state.held = held }
     }
 
-    /// The task then runs it.
-    ///
-    /// - Parameter strength: makes it a read.
-    func submission(
-        _ command: [UInt8], _ envelope: Envelope = Envelope(), reading strength: ReadStrength? = nil,
-        whenFull: WhenFull, timeout: Duration?
-    ) throws(TriremeError) -> Submission {
+    /// The task then fills it and runs it.
+    @inline(__always) func call(_ terms: CallTerms) throws(TriremeError) -> AwaitedCall {
         guard !isRetired.load(ordering: .acquiring) else { throw .ended }
-        guard !Task.isCancelled else { throw strength == nil ? .cancelled : .readCancelled }
-        let deadline = timeout.map { trm_monotonic_nanoseconds() + $0.wholeNanoseconds } ?? .max
-        let isPlain = envelope == Envelope() && strength == nil && deadline == .max
-        return Submission(
-            command, isPlain ? nil : .init(envelope, strength: strength, deadline: deadline), whenFull: whenFull,
-            to: self)
+        return try AwaitedCall(terms, to: self)
     }
 
-    func take(_ submission: Submission) {
-        guard inbox.claim(orLeave: submission) else { return }
-        lock.withLock { _ in admit(submission) }
+    func take(_ call: Unmanaged<AwaitedCall>) {
+        guard inbox.claim(orLeave: call) else { return }
+        lock.withLock { _ in admit(call) }
         releaseInbox()
+    }
+    func take(_ calls: ArraySlice<Unmanaged<AwaitedCall>>, from runner: TaskRunner) {
+        gathering(drains: 2) { lock.withLock { _ in together { for call in calls { admit(call) } } } }
+    }
+
+    func error(of reason: Abandonment, isRead: Bool, isInFlight: Bool) -> TriremeError {
+        switch reason {
+        case .cancelled: isRead ? .readCancelled : isInFlight ? .cancelledUnderWay : .cancelled
+        case .late: isRead ? .readLate : isInFlight ? .lateUnderWay : .late
+        }
     }
 
     func take(_ group: CommandGroup) {
@@ -82,10 +79,10 @@ final class AsyncSubmitter: @unchecked Sendable {
     }
 
     /// What tasks submit meanwhile goes to the client together, and so wakes the reactor once.
-    func gathering(_ body: () -> Void) {
+    func gathering(drains: Int = AsyncSubmitter.drainsMaximum, _ body: () -> Void) {
         let ownsInbox = inbox.claim()
         body()
-        if ownsInbox { releaseInbox() }
+        if ownsInbox { releaseInbox(drains: drains) }
     }
 
     func retire() { isRetired.store(true, ordering: .releasing) }
@@ -97,41 +94,42 @@ final class AsyncSubmitter: @unchecked Sendable {
     private func releaseInbox(drains: Int = AsyncSubmitter.drainsMaximum) {
         for _ in 0..<drains {
             if inbox.release() { return }
-            lock.withLock { _ in inbox.drain(admit) }
+            lock.withLock { _ in together { inbox.drain(admit) } }
         }
-        // All submissions wait for this task, whatever priority the owner has.
+        // All calls wait for this task, whatever priority the owner has.
         if !inbox.release() { Task.detached(priority: .high) { self.releaseInbox() } }
     }
 
     // MARK: Under the lock
 
-    private var hasWaiting: Bool { !state.queue.isEmpty || state.groups.hasWaiting }
-
-    private func admit(_ submission: Submission) {
-        if let refusal = startOrQueue(submission) { submission.refuse(refusal) }
+    private func together(_ submit: () -> Void) {
+        if let port = state.held?.client.port { port.gathering(submit) } else { submit() }
     }
 
-    /// Hands a command over or queues it. Returns why it does neither.
-    private func startOrQueue(_ submission: Submission) -> TriremeError? {
-        if submission.deadline < .max {
-            if submission.deadline <= trm_monotonic_nanoseconds() {
-                return submission.isRead ? .readLate : .late
+    private var hasWaiting: Bool { !state.queue.isEmpty || state.groups.hasWaiting }
+
+    /// Hands a call over, queues it or refuses it.
+    @inline(__always) private func admit(_ reference: Unmanaged<AwaitedCall>) {
+        let isInFlight: Bool = reference._withUnsafeGuaranteedRef { call in
+            if call.terms.timesOutAt < .max, call.terms.timesOutAt <= trm_monotonic_nanoseconds() {
+                call.refuse(call.terms.isRead ? .readLate : .late)
+                return false
             }
-            state.timed.append(submission)
-            setAlarm(submission.deadline)
-        }
-        if !hasWaiting || submission.whenFull == .fail {
-            do throws(TriremeError) {
-                try start(submission)
-                return nil
-            } catch {
-                guard error.code == .overloaded, submission.whenFull == .wait else { return error }
+            if call.terms.timesOutAt < state.alarm { setAlarm(call.terms.timesOutAt) }
+            if !hasWaiting || call.terms.failsWhenFull {
+                do throws(TriremeError) { return try start(call) } catch {
+                    guard error.code == .overloaded, !call.terms.failsWhenFull else {
+                        call.refuse(error)
+                        return false
+                    }
+                }
             }
+            state.queue.append(call)
+            call.alert()
+            if !state.wantsBuffers { startWaiting() }
+            return false
         }
-        state.queue.append(submission)
-        submission.alert()
-        if !state.wantsBuffers { startWaiting() }
-        return nil
+        if isInFlight { state.inFlight.append(reference) } else { reference.release() }
     }
 
     /// A buffer comes free with every batch, so the reactor reports it only while the queue waits.
@@ -154,9 +152,9 @@ final class AsyncSubmitter: @unchecked Sendable {
         guard needed > 0 else { return }
         let answeredAt: UInt64 = trm_monotonic_nanoseconds() + needed
         var count: Int = state.groups.refuse(dueBefore: answeredAt)
-        while let submission = state.queue.first, submission.deadline < answeredAt || submission.isOver {
-            if !submission.isOver {
-                submission.refuse(submission.isRead ? .readWouldBeLate : .commandWouldBeLate)
+        while let call = state.queue.first, call.terms.timesOutAt < answeredAt || call.isOver {
+            if !call.isOver {
+                call.refuse(call.terms.isRead ? .readWouldBeLate : .commandWouldBeLate)
                 count += 1
             }
             state.queue.removeFirst()
@@ -165,10 +163,10 @@ final class AsyncSubmitter: @unchecked Sendable {
     }
 
     private func startQueued() {
-        while let submission = state.queue.first {
-            do { try start(submission) } catch {
+        while let call = state.queue.first {
+            do { if try start(call) { state.inFlight.append(.passRetained(call)) } } catch {
                 if error.code == .overloaded { return }
-                submission.refuse(error)
+                call.refuse(error)
             }
             state.queue.removeFirst()
         }
@@ -193,31 +191,25 @@ final class AsyncSubmitter: @unchecked Sendable {
         state.held?.client.base.port.subscribe(toBuffers: buffers)
     }
 
-    private func start(_ submission: Submission) throws(TriremeError) {
+    /// Returns whether the client has it. The caller then adds it to those in flight.
+    @inline(__always) private func start(_ call: AwaitedCall) throws(TriremeError) -> Bool {
         guard let held = state.held else { throw .ended }
-        if held.client.base.provenRoom <= 0, submission.whenFull == .wait, !submission.isRead { throw .overloaded }
-        guard submission.depart() else { return }
-        let (command, tag) = (submission.command, state.oldestTag + UInt64(state.inFlight.count))
-        do throws(TriremeError) {
-            try command.span.bytes.withUnsafeBytes { (bytes) throws(TriremeError) in
-                guard let terms = submission.terms else { return try held.client.submit(bytes, tag: tag) }
-                guard let strength = terms.strength else {
-                    return try held.client.submit(bytes, terms.envelope, tag: tag)
-                }
-                try held.client.submitRead(bytes, strength, tag: tag)
+        if held.client.base.provenRoom <= 0, !call.terms.failsWhenFull, !call.terms.isRead { throw .overloaded }
+        let tag: UInt64 = state.oldestTag + UInt64(state.inFlight.count)
+        let hasLeft: Bool = try call.depart { (bytes) throws(TriremeError) in
+            guard let strength = call.terms.strength else {
+                return try held.client.submit(bytes, Envelope(call.terms), tag: tag)
             }
-        } catch {
-            submission.comeBack()
-            throw error
+            try held.client.submitRead(bytes, strength, tag: tag)
         }
-        state.inFlight.append(.passRetained(submission))
-        if !exchange(&state.isPatrolled, with: true) { Task.detached(priority: .high) { await self.patrol() } }
+        if hasLeft, !exchange(&state.isPatrolled, with: true) { Task.detached(priority: .high) { await self.patrol() } }
+        return hasLeft
     }
 
-    /// Alerts the submissions that stay in flight, until there are no others.
+    /// Alerts the calls that stay in flight, until there are no others.
     private func patrol() async {
         repeat {
-            try? await Task.sleep(nanoseconds: Self.patrolNanoseconds)
+            try? await Task.sleep(nanoseconds: AwaitedCall.patrolNanoseconds)
         } while lock.withLock({ _ in
             for place in 0..<state.seenInFlight { state.inFlight[place].takeUnretainedValue().alert() }
             state.isPatrolled = exchange(&state.seenInFlight, with: state.inFlight.count) < state.inFlight.count
@@ -243,12 +235,12 @@ final class AsyncSubmitter: @unchecked Sendable {
             guard state.alarm == alarm else { return }
             let now = trm_monotonic_nanoseconds()
             var next = UInt64.max
-            state.timed.removeAll { submission in
-                if submission.deadline <= now { submission.timeOut() }
-                if submission.isOver { return true }
-                next = min(next, submission.deadline)
-                return false
+            func isOver(_ call: AwaitedCall) -> Bool {
+                if call.terms.timesOutAt <= now { call.timeOut() } else { next = min(next, call.terms.timesOutAt) }
+                return call.isOver
             }
+            state.queue.removeAll(where: isOver)
+            for place in 0..<state.inFlight.count { _ = isOver(state.inFlight[place].takeUnretainedValue()) }
             state.alarm = .max
             // All are looked at each time, so not more often than every millisecond.
             if next < .max { setAlarm(max(next, now + 1_000_000)) }
@@ -261,7 +253,9 @@ final class AsyncSubmitter: @unchecked Sendable {
     private func onReplies(through relay: Relay) -> @Sendable () -> Void {
         let job: Relay.Job = { [self] in
             _ = isPosted.exchange(false, ordering: .acquiringAndReleasing)
-            replied()
+            // Tasks then leave their commands in the inbox, and do not wait for the lock. Few drains, since the replies wait.
+            let runner: TaskRunner? = relay.currentRunner
+            gathering(drains: 2) { lock.withLock { _ in collect(through: runner) } }
         }
         return { [self] in
             if !isPosted.exchange(true, ordering: .acquiringAndReleasing) {
@@ -270,48 +264,47 @@ final class AsyncSubmitter: @unchecked Sendable {
         }
     }
 
-    private func replied() {
-        // Tasks then leave their commands in the inbox, and do not wait for the lock.
-        let ownsInbox = inbox.claim()
-        let answered = lock.withLock { _ in collect() }
-        // Few drains, since the replies wait.
-        if ownsInbox { releaseInbox(drains: 2) }
-        for (place, submission) in answered.enumerated() {
-            if place + Self.lookAhead < answered.count {
-                answered[place + Self.lookAhead]._withUnsafeGuaranteedRef { $0.prefetchTask() }
-            }
-            submission.takeRetainedValue().end()
-        }
-    }
-
-    /// Returns the submissions that have their outcomes, each with a reference.
-    private func collect() -> [Unmanaged<Submission>] {
-        guard let held = state.held else { return [] }
-        let hasEnded = held.client.isStopped
-        var answered: [Unmanaged<Submission>] = []
-        answered.reserveCapacity(state.inFlight.count)
+    private func collect(through runner: TaskRunner?) {
+        guard let held = state.held else { return }
+        let (hasEnded, oldestTag): (Bool, UInt64) = (held.client.isStopped, state.oldestTag)
         held.client.collectWithPositions { tag, outcome, position in
             guard tag < GroupQueue.firstTag else { return state.groups.note(outcome, at: position) }
-            guard tag == state.oldestTag, let submission = state.inFlight.popFirst() else {
+            guard tag == state.oldestTag, let call = state.inFlight.popFirst() else {
                 preconditionFailure("an outcome came out of order")
             }
             state.oldestTag += 1
             if state.inFlight.count > Self.lookAhead {
-                trm_prefetch_write(state.inFlight[Self.lookAhead].toOpaque() + 16)
+                for line in 0..<2 { trm_prefetch_write(state.inFlight[Self.lookAhead].toOpaque() + 64 * line) }
             }
-            submission._withUnsafeGuaranteedRef {
-                $0.store(outcome, at: position)
-                if $0.deadline < .max { state.timed.noteAnswered(bytes: $0.heldBytes) }
-            }
-            answered.append(submission)
+            call.takeRetainedValue().end(with: outcome, at: position, through: runner)
         }
         state.groups.publish()
-        state.seenInFlight = max(0, state.seenInFlight - answered.count)
+        state.seenInFlight = max(0, state.seenInFlight - Int(state.oldestTag - oldestTag))
         // The end: nothing is taken from here on. The client holds this object, too.
         if hasEnded { state.held = nil }
         if hasWaiting, !hasEnded { refuseLate(neededNanoseconds: held.client.base.neededNanoseconds) }
         startWaiting()
-        return answered
+    }
+}
+
+extension CallTerms {
+    @inline(__always) init(_ envelope: Envelope, whenFull: WhenFull, timeout: Duration?) throws(TriremeError) {
+        if let timeout, timeout <= .zero { throw .late }
+        self.init(timeout: timeout)
+        (kind, failsWhenFull) = (envelope.isControl ? .sessionControl : .command, whenFull == .fail)
+        deadline = envelope.deadline == 0 ? nil : Deadline(word: envelope.deadline)
+        (numbers.session, numbers.number) = (envelope.session, envelope.number)
+        numbers.oldestUnanswered = envelope.oldestUnanswered
+    }
+}
+
+extension Envelope {
+    @inline(__always) fileprivate init(_ terms: CallTerms) {
+        self.init()
+        (isControl, deadline) = (terms.kind == .sessionControl, terms.deadline?.word ?? 0)
+        (session, number, oldestUnanswered) = (
+            terms.numbers.session, terms.numbers.number, terms.numbers.oldestUnanswered
+        )
     }
 }
 

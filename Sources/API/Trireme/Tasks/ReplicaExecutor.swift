@@ -15,7 +15,7 @@ final class ReplicaExecutor: TaskExecutor, @unchecked Sendable {
     @exclusivity(unchecked) private var running: [UnownedJob] = []
 
     init(for host: ReplicaHost) throws(TriremeError) {
-        let relay = try Relay(name: "trireme-awaits")
+        let relay = try Relay(name: "trireme-awaits", runsTasks: false)
         do { submitter = try AsyncSubmitter(for: host, .quorum, through: relay) } catch {
             relay.close()
             throw error

@@ -7,10 +7,15 @@ final class Submitters: Sendable {
         case commands(moreCopies: Int)
         case reads(ReadStrength.Kind)
     }
+    /// One of `others`, which keeps it. `AtomicLazyReference` would look up type metadata for each read.
+    private typealias Shortcut = Atomic<Unmanaged<AsyncSubmitter>?>
 
     private let host: ReplicaHost
     private let usual: AsyncSubmitter
     private let others: Mutex<[WaitClass: AsyncSubmitter]> = Mutex([:])
+    private let linearizable: Shortcut = Atomic(nil)
+    private let atLeast: Shortcut = Atomic(nil)
+    private let local: Shortcut = Atomic(nil)
     /// Retained. `AtomicLazyReference` would look up type metadata for each command.
     private let madeExecutor: Atomic<Unmanaged<ReplicaExecutor>?> = Atomic(nil)
     private var knownExecutor: ReplicaExecutor? { madeExecutor.load(ordering: .acquiring)?.takeUnretainedValue() }
@@ -36,14 +41,26 @@ final class Submitters: Sendable {
         }.get()
     }
 
-    func forCommands(_ durability: ReplyDurability) throws(TriremeError) -> AsyncSubmitter {
+    @inline(__always) func forCommands(_ durability: ReplyDurability) throws(TriremeError) -> AsyncSubmitter {
         guard durability.more == 0 else { return try other(.commands(moreCopies: durability.more), durability) }
         guard let executor = knownExecutor, executor.isCurrent else { return usual }
         return executor.submitter
     }
 
     func forReads(_ strength: ReadStrength) throws(TriremeError) -> AsyncSubmitter {
-        try other(.reads(strength.kind), .quorum)
+        switch strength.kind {
+        case .linearizable: try forReads(.linearizable, by: linearizable)
+        case .atLeast: try forReads(.atLeast, by: atLeast)
+        case .local: try forReads(.local, by: local)
+        }
+    }
+    private func forReads(_ kind: ReadStrength.Kind, by shortcut: borrowing Shortcut) throws(TriremeError)
+        -> AsyncSubmitter
+    {
+        if let known = shortcut.load(ordering: .acquiring) { return known.takeUnretainedValue() }
+        let submitter: AsyncSubmitter = try other(.reads(kind), .quorum)
+        shortcut.store(.passUnretained(submitter), ordering: .releasing)
+        return submitter
     }
 
     private func other(_ kind: WaitClass, _ durability: ReplyDurability) throws(TriremeError) -> AsyncSubmitter {

@@ -10,8 +10,10 @@ package protocol ShardLink: Sendable {
 
     /// Throws for a typed command that the shard's schema in force lacks, as far as the link knows that schema.
     func admit(_ command: [UInt8]) throws(TriremeError)
-    func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) async throws(TriremeError) -> Reply
-    func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?) async throws(TriremeError) -> Reply
+    nonisolated(nonsending) func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?)
+        async throws(TriremeError) -> Reply
+    nonisolated(nonsending) func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?)
+        async throws(TriremeError) -> Reply
     /// The subscription ends when nobody refers to its source.
     func follow(_ kind: FeedKind, from start: FeedStart) throws(TriremeError) -> any ShardSource
     func close(timeout: Duration) async

@@ -28,7 +28,9 @@ import CTriremeMemory
 
         /// Loads an entry's first 256 bytes.
         @inlinable @inline(__always) func prefetch(_ number: Int, in page: RawRow) {
-            let entry = entry(number, in: page)
+            prefetch(at: entry(number, in: page))
+        }
+        @inlinable @inline(__always) func prefetch(at entry: UnsafeRawPointer) {
             var offset = min(stride, 256) &- 1
             trm_prefetch_line(entry)
             while offset > 0 {
@@ -94,45 +96,5 @@ import CTriremeMemory
         gap?.moveInitialize(from: page.elements(Entry.self) + page.count, count: 1)
         if page.count == 0 { directory.removeLast() }
         return gap
-    }
-}
-
-/// Walks through ``EntryPages`` in the order of their tags.
-@usableFromInline struct PageCursor {
-    /// The cursor prefetches the entries of so many slots at once (``PrefetchQueue`` says why). It begins with few, for short walks.
-    private static var burstSlots: ClosedRange<Int> { 4...64 }
-
-    private let pages: EntryPages
-    private let geometry: EntryPages.Geometry
-    @usableFromInline var tags: TagCursor
-    private var burst: Int = burstSlots.lowerBound
-    private var prefetched: Int = 0
-
-    @usableFromInline init(_ pages: EntryPages, _ geometry: EntryPages.Geometry, from tag: UInt32, isBackward: Bool) {
-        (self.pages, self.geometry) = (pages, geometry)
-        tags = TagCursor(pages.index, from: tag, isBackward: isBackward)
-    }
-
-    /// Returns `nil`, and stays where it is, at the end and at a tag whose entries are in the tree.
-    @usableFromInline mutating func next() -> UnsafeMutableRawPointer? {
-        guard let number = tags.current?.value, number < EntryPages.inTree else { return nil }
-        if prefetched <= 0 { prefetchBurst() }
-        prefetched &-= 1
-        tags.advance()
-        return geometry.entry(Int(number), in: pages.directory.reader[Int(number) &>> geometry.shift])
-    }
-
-    @inline(never) private mutating func prefetchBurst() {
-        var (numbers, count) = (InlineArray<64, UInt32>(repeating: 0), 0)
-        // Without a branch, since free slots come at random. Their lower half is above any entry's number.
-        for word in tags.slots(ahead: burst) {
-            numbers[count] = UInt32(truncatingIfNeeded: word)
-            count &+= numbers[count] < EntryPages.inTree ? 1 : 0
-        }
-        let (directory, geometry) = (pages.directory.reader, geometry)
-        var rows = InlineArray<64, RawRow?>(repeating: nil)
-        for index in 0..<count { rows[index] = directory[Int(numbers[index]) &>> geometry.shift] }
-        for index in 0..<count { geometry.prefetch(Int(numbers[index]), in: rows[index].unsafelyUnwrapped) }
-        (prefetched, burst) = (count, min(2 * burst, Self.burstSlots.upperBound))
     }
 }

@@ -43,6 +43,10 @@ extension LargeTable: ExpressibleByDictionaryLiteral {
     /// A table with the same keys and other values.
     @inlinable public func mapValues<Other>(_ transform: (Value) throws -> Other) rethrows -> LargeTable<Order, Other> {
         var result = LargeTable<Order, Other>()
+        if let mapped = try store.mapValues(transform) {
+            result.store = mapped
+            return result
+        }
         let hasDoubles = hasDoubles
         for (key, value) in self { result.add(try transform(value), for: key, keepsDoubles: hasDoubles) }
         return result

@@ -151,8 +151,11 @@ public struct LargeTable<Order: KeyOrder, Value> {
         }
 
         /// The next entry.
-        @inlinable public mutating func next() -> (key: Key, value: Value)? {
-            guard Order.ordersText, spellings != nil else { return cursor.next() }
+        @inlinable @inline(__always) public mutating func next() -> (key: Key, value: Value)? {
+            Order.ordersText && spellings != nil ? nextAsSpelled() : cursor.next()
+        }
+
+        @inlinable mutating func nextAsSpelled() -> (key: Key, value: Value)? {
             if let double = doubles.popLast() { return double }
             guard let item = cursor.next() else { return nil }
             let probe = SpellingTree.Probe(item.key)

@@ -83,8 +83,11 @@ private final class TableAdapter<Order: KeyOrder, Value>: Adapter {
             while let item = entries.cursor.tree.next() { guard visit(item: item) else { return false } }
             return true
         }
+        var found: FoundEntries = entries.cursor.found
         while true {
-            while let entry = pages.next() { guard body(entry, entry + pageShape.valueOffset) else { return false } }
+            while !found.isEmpty || pages.find(&found), let entry = found.removeFirst().address {
+                guard body(entry, entry + pageShape.valueOffset) else { return false }
+            }
             guard let tag = pages.tags.current?.tag else { return true }
             while let item = entries.cursor.tree.next(where: { Store.tag(of: $0.pointee.rank) == tag }) {
                 guard visit(item: item) else { return false }

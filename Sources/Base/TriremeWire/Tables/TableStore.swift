@@ -163,12 +163,58 @@ import Glibc
 
     @inlinable @inline(never) mutating func rearrange(withPages: Bool) {
         var cursor = StoreCursor(exchange(&self, with: Self()))
-        if withPages {
-            let row = TreeRow<EntryPages>.make(capacity: 1)
-            row.insert(EntryPages(), at: 0)
-            box = row
-        }
+        if withPages { use(EntryPages()) }
         while let (key, value) = cursor.next() { insert(value, at: Probe(key)) }
+    }
+
+    // MARK: Other values
+
+    /// The result shares the index, and has each entry under the same number. So it hashes and searches no key. `nil` without pages.
+    ///
+    /// - Parameter transform: is called in the table's order, since it may have effects, and the numbers differ between replicas.
+    @inlinable func mapValues<Other>(_ transform: (Value) throws -> Other) rethrows -> TableStore<Order, Other>? {
+        typealias Mapped = TableStore<Order, Other>
+        guard let own = withExtendedLifetime(box, { pages?.pointee }) else { return nil }
+        var (result, mapped): (Mapped, EntryPages) = (Mapped(), EntryPages())
+        let geometry: EntryPages.Geometry = Mapped.geometry
+        for _ in stride(from: 0, to: own.count, by: geometry.pageEntries) {
+            mapped.directory.append(TreeRow<Mapped.Entry>.make(capacity: geometry.pageEntries))
+        }
+        let directory: PageDirectory.Reader = mapped.directory.reader
+        @inline(__always) func place(_ number: Int) -> UnsafeMutablePointer<Mapped.Entry> {
+            geometry.entry(number, in: directory[number &>> geometry.shift]).assumingMemoryBound(to: Mapped.Entry.self)
+        }
+        var (cursor, done): (StoreCursor<Order, Value>, Int) = (StoreCursor(self), 0)
+        do {
+            while let ((key, value), number) = cursor.nextWithNumber() {
+                if let number {
+                    place(number).initialize(to: Mapped.Entry(key, try transform(value)))
+                } else {
+                    result.tree.insert(try transform(value), at: Mapped.Probe(key))
+                }
+                done &+= 1
+            }
+        } catch {
+            // The pages count no entry yet, so they would destroy none.
+            cursor = StoreCursor(self)
+            for _ in 0..<done {
+                if let number = cursor.nextWithNumber()?.number { place(number).deinitialize(count: 1) }
+            }
+            extendLifetime(mapped)
+            throw error
+        }
+        for first in stride(from: 0, to: own.count, by: geometry.pageEntries) {
+            directory[first >> geometry.shift].count = min(own.count - first, geometry.pageEntries)
+        }
+        (mapped.index, mapped.count) = (own.index, own.count)
+        result.use(mapped)
+        return result
+    }
+
+    @inlinable mutating func use(_ pages: EntryPages) {
+        let row = TreeRow<EntryPages>.make(capacity: 1)
+        row.insert(pages, at: 0)
+        box = row
     }
 
     // MARK: Loading
@@ -231,41 +277,3 @@ import Glibc
 
 // A shared row never changes.
 extension TableStore: @unchecked Sendable where Key: Sendable, Value: Sendable {}
-
-/// Walks through a ``TableStore`` in the table's order, or against it.
-@usableFromInline struct StoreCursor<Order: KeyOrder, Value> {
-    @usableFromInline typealias Store = TableStore<Order, Value>
-
-    @usableFromInline var tree: TableCursor<Order, Value>
-    @usableFromInline var pages: PageCursor?
-
-    /// - Parameter start: the first key to give, if the store has it.
-    @inlinable init(_ store: Store, from start: Store.Probe? = nil, isBackward: Bool = false) {
-        tree = TableCursor(store.tree, from: start, isBackward: isBackward)
-        defer { withExtendedLifetime(store) {} }
-        guard let all = store.pages?.pointee else { return }
-        let tag = start.map { Store.tag(of: $0.rank) } ?? (isBackward ? .max : 0)
-        pages = PageCursor(all, Store.geometry, from: tag, isBackward: isBackward)
-        guard let start, let number = all.index[tag], number < EntryPages.inTree else { return }
-        let entry = Store.geometry.fetch(Int(number), from: all.directory.reader).assumingMemoryBound(
-            to: Store.Entry.self)
-        if case let order = Store.compare(start, with: entry.pointee.key), isBackward ? order < 0 : order > 0 {
-            pages?.tags.advance()
-        }
-    }
-
-    @inlinable @inline(__always) mutating func next() -> (key: Order.Key, value: Value)? {
-        defer { withExtendedLifetime(self) {} }
-        guard Order.isByHash, pages != nil else { return tree.next().map { ($0.pointee.key, $0.pointee.payload) } }
-        while true {
-            if let entry = pages?.next()?.assumingMemoryBound(to: Store.Entry.self) {
-                return (entry.pointee.key, entry.pointee.value)
-            }
-            guard let tag = pages?.tags.current?.tag else { return nil }
-            if let item = tree.next(where: { Store.tag(of: $0.pointee.rank) == tag }) {
-                return (item.pointee.key, item.pointee.payload)
-            }
-            pages?.tags.advance()
-        }
-    }
-}

@@ -20,13 +20,13 @@
         slots.indices.contains(place) ? (UInt32(slots[place] >> 32), UInt32(truncatingIfNeeded: slots[place])) : nil
     }
 
-    /// The present slot and those after it, up to so many and within the present leaf.
-    func slots(ahead count: Int) -> UnsafeBufferPointer<UInt64> {
-        UnsafeBufferPointer(rebasing: step > 0 ? slots[place...].prefix(count) : slots[...place].suffix(count))
+    /// The present slot, the step to the next one, and how many of so many are within the present leaf.
+    func slots(ahead count: Int) -> (first: UnsafePointer<UInt64>, step: Int, count: Int) {
+        (slots.baseAddress.unsafelyUnwrapped + place, step, min(count, step > 0 ? slots.count - place : place + 1))
     }
 
-    @usableFromInline mutating func advance() {
-        place += step
+    @usableFromInline mutating func advance(by count: Int = 1) {
+        place += count * step
         settle()
     }
 

@@ -1,5 +1,4 @@
 // When two spellings of a text are one key of a table. Stored tables depend on it, so the results must never change.
-import Glibc
 
 /// A key counts by its *normal spelling* (``NormalForm``). Swift's `<` is a consistent order only among such strings.
 @usableFromInline enum TextKeys {
@@ -38,15 +37,33 @@ import Glibc
     }
 
     /// By scalars, without the runtime's Unicode tables.
-    @usableFromInline static func compare(_ first: String, _ second: String) -> Int {
-        var (first, second) = (first, second)
-        return first.withUTF8 { first in
-            second.withUTF8 { second in
-                guard let left = first.baseAddress, let right = second.baseAddress,
-                    case let order = memcmp(left, right, min(first.count, second.count)), order != 0
-                else { return first.count - second.count }
-                return Int(order)
+    /// It is inlined and calls nothing, so that a search retains no key. Every string has contiguous bytes on Linux.
+    @inlinable @inline(__always) static func compare(_ first: borrowing String, _ second: borrowing String) -> Int {
+        first.utf8.withContiguousStorageIfAvailable { first in
+            second.utf8.withContiguousStorageIfAvailable {
+                compare(UnsafeRawBufferPointer(first), UnsafeRawBufferPointer($0))
             }
+        }.unsafelyUnwrapped.unsafelyUnwrapped
+    }
+
+    @inlinable @inline(__always) static func compare(_ first: UnsafeRawBufferPointer, _ second: UnsafeRawBufferPointer)
+        -> Int
+    {
+        let common: Int = min(first.count, second.count)
+        guard common >= 8 else {
+            for offset in 0..<common where first[offset] != second[offset] {
+                return Int(first[offset]) - Int(second[offset])
+            }
+            return first.count &- second.count
+        }
+        var offset: Int = 0
+        while true {
+            let left: UInt64 = first.loadUnaligned(fromByteOffset: offset, as: UInt64.self).bigEndian
+            let right: UInt64 = second.loadUnaligned(fromByteOffset: offset, as: UInt64.self).bigEndian
+            guard left == right else { return left < right ? -1 : 1 }
+            guard offset < common &- 8 else { return first.count &- second.count }
+            // The last word overlaps the one before it.
+            offset = min(offset &+ 8, common &- 8)
         }
     }
 }

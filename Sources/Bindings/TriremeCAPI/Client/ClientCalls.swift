@@ -11,8 +11,8 @@ func taking(
     var taken = 0
     defer { result?.pointee = taken }
     return reporting(to: error) { () throws(TriremeError) in
-        let end = try ClientHandle.open(at: pointer)
-        defer { end.flush() }
+        let (end, sendsAtPoll) = (try ClientHandle.open(at: pointer), try ClientHandle.at(pointer).sendsAtPoll)
+        defer { if !sendsAtPoll { end.flush() } }
         try body(end, &taken)
     }
 }

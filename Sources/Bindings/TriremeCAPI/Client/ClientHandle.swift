@@ -30,6 +30,7 @@ protocol ClientEnd: AnyObject {
 
 final class ClientHandle {
     let end: any ClientEnd
+    @exclusivity(unchecked) var sendsAtPoll: Bool = false
     @exclusivity(unchecked) private var completions: Completions = Completions()
     /// Once the client is closed: what is left to be polled.
     @exclusivity(unchecked) private var remains: ArraySlice<KeptCompletion>?
@@ -60,6 +61,7 @@ final class ClientHandle {
     var outstanding: Int { remains?.count { $0.completion.kind != TRIREME_ENTRY } ?? end.outstanding }
 
     func poll(into array: SizedArray<trireme_completion>, timeout: Duration?) -> Int {
+        if sendsAtPoll, remains == nil { end.flush() }
         completions.begin(array)
         if remains != nil {
             while completions.room > 0, let kept = remains?.popFirst() { completions.append(kept) }

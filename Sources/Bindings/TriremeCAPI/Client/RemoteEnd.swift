@@ -159,7 +159,8 @@ final class RemoteEnd: ShardEnd {
 extension RemoteSettings {
     init(_ options: trireme_connect_options) throws(TriremeError) {
         try check(
-            flags: options.flags, known: TRIREME_TLS | TRIREME_ONE_SESSION | TRIREME_BY_KEY | TRIREME_FAIL_FAST,
+            flags: options.flags,
+            known: TRIREME_TLS | TRIREME_ONE_SESSION | TRIREME_BY_KEY | TRIREME_FAIL_FAST | TRIREME_SEND_AT_POLL,
             of: "the options")
         let addresses = (text(options.addresses) ?? "").split { $0 == "," || $0 == " " }
         self.init(
@@ -193,5 +194,7 @@ public func connectClient(
             if timeout != 0 { try end.waitUntilConnected(timeout: duration(milliseconds: timeout)) }
             return end
         }
+        let flags: Int = Int(try trireme_connect_options(from: options, "options").flags)
+        try ClientHandle.at(result?.pointee).sendsAtPoll = flags & TRIREME_SEND_AT_POLL != 0
     }
 }

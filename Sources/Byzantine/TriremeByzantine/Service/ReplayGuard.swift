@@ -46,7 +46,8 @@ struct ReplayGuard {
     /// Execution has nothing to do after this slot.
     mutating func rest(after slot: UInt64, digest: () -> UInt64) {
         let now: UInt64 = trm_monotonic_nanoseconds()
-        guard now >= dueAt, !isProving else { return }
+        // Behind a slow disk, each mark would be replaced before its slot is durable.
+        guard now >= dueAt, !isProving, unlogged == nil else { return }
         dueAt = now + Self.intervalNanoseconds
         if schedule.takeExtra(slot: slot, now: now) { unlogged = mark(slot, isCheckpoint: false, digest) }
     }

@@ -1,4 +1,4 @@
-// Rare heartbeats while a shard has nothing to do (PROTOCOL §15, rest). Pure: time is a value, in nanoseconds.
+// Rare heartbeats while a replica has nothing to do (PROTOCOL §15, rest). Pure: time is a value, in nanoseconds.
 
 /// A replica without work is *idle*, and says so in its statuses. It *rests* when the others are idle too: its heartbeats are then far apart.
 ///
@@ -12,8 +12,9 @@ public struct Rest: Sendable {
         var isIdle: Bool = false
     }
 
-    /// Between two heartbeats at rest, and from the last work until a replica is idle.
+    /// Between two heartbeats at rest.
     private let interval: UInt64
+    private let idleAfter: UInt64
     private let heartbeat: UInt64
     /// For so long an idle replica keeps its usual heartbeats, so that the others get one of them before it rests.
     private let notice: UInt64
@@ -31,6 +32,7 @@ public struct Rest: Sendable {
 
     package init(_ timing: Timing) {
         interval = timing.restNanoseconds
+        idleAfter = timing.idleAfterNanoseconds ?? interval
         heartbeat = timing.heartbeatNanoseconds
         notice = timing.suspicionNanoseconds
     }
@@ -74,7 +76,7 @@ public struct Rest: Sendable {
     {
         if exchange(&hasWork, with: false) || !isQuiet || progress != self.progress { workAt = now }
         self.progress = progress
-        var (mayIdle, areOthersIdle) = (now >= workAt + interval, true)
+        var (mayIdle, areOthersIdle) = (now >= workAt + idleAfter, true)
         overdueAt = .max
         for member in others {
             let known = members[member.index]

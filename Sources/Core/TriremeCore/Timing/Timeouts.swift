@@ -179,8 +179,12 @@ public struct Timeouts: ~Copyable {
         if isIdle { brake = StatusBrake() }
         brake.review(isLate: 2 * late > heard.count, members: membership.all.count, timing: timing)
 
-        lateness.fade(now: now)
-        if !heard.isEmpty { startedAt = isIdle ? now : startedAt ?? now }
+        let keepsLateness: Bool = isIdle && timing.idleAfterNanoseconds != nil
+        if !keepsLateness { lateness.fade(now: now) }
+        // The first turns after a rest are slow, so even a replica that keeps its measurements waits for one more interval.
+        let learnt: UInt64 =
+            keepsLateness ? timing.learnNanoseconds - min(timing.learnNanoseconds, timing.restNanoseconds) : 0
+        if !heard.isEmpty { startedAt = max(startedAt ?? now, isIdle ? now - min(now, learnt) : 0) }
         let isLearning = now - (startedAt ?? now) < timing.learnNanoseconds
         // The others' pauses hint at what the sequencer's may be. A slow member's do not, and none may delay a failover for long.
         let hint = min(

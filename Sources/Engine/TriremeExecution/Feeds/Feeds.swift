@@ -116,9 +116,10 @@ final class Feeds {
     ///
     /// - Parameter writers: those of the partitions in their order, if any has events.
     @inline(__always)
-    func finish(_ job: ExecutionJob, events writers: UnsafeMutableBufferPointer<ReplyWriter>) {
+    func finish(_ job: ExecutionJob, events writers: UnsafeMutableBufferPointer<ReplyWriter>, nextTimer: UInt64) {
         if let judged = job.judged?.takeUnretainedValue(), !judged.holdControls.isEmpty { applyControls(of: judged) }
         if !writers.isEmpty { appendEvents(of: job, from: writers) }
+        if nextTimer > job.timestamp { events.endBurst() }
         // After the batch's entries ◆.
         defer { board.post(passedTime: job.timestamp) }
         guard job.count > 0 else { return }
@@ -217,6 +218,7 @@ final class Feeds {
             let session = job.origins.sessions?[job.origins.number(of: number)] ?? 0
             command.withUnsafeBytes { append(command: $0, at: index, session: session, of: job) }
         }
+        commands.endBurst()
         commands.publish()
     }
     @inline(__always)

@@ -9,7 +9,9 @@ final class Journal {
     let kind: FeedKind
     private let chunks: JournalChunks
     private let holds: HoldTable
-    private let limitBytes: Int
+    private let settingBytes: Int
+    @exclusivity(unchecked) private var burst: JournalBurst = JournalBurst()
+    private var limitBytes: Int { settingBytes > 0 ? settingBytes + burst.bytes : 0 }
     /// `nil` without a disk.
     let outlet: JournalOutlet?
     /// Entries through this place were dropped on purpose.
@@ -29,7 +31,7 @@ final class Journal {
         outlet = archive.map { JournalOutlet($0, kind: kind) }
         self.kind = kind
         self.chunks = chunks
-        self.limitBytes = limitBytes
+        settingBytes = limitBytes
         self.holds = holds
         replaceChunks(after: .start)
     }
@@ -74,6 +76,7 @@ final class Journal {
         tail?.publish(filled: used)
         hasNews = true
     }
+    @inline(__always) func endBurst() { burst.end() }
     func takeNews() -> Bool { exchange(&hasNews, with: false) }
 
     /// Begins a new chunk. Returns false while nothing is kept.
@@ -87,6 +90,7 @@ final class Journal {
         full.publish(filled: used)
         full.seal(last: last, next: next)
         sealedBytes += used
+        burst.add(used, limitBytes: settingBytes)
         (tail, memory, used) = (next, next.memory, 0)
         trim()
         return true
@@ -183,6 +187,7 @@ final class Journal {
     }
     /// Once a second.
     func tidy() {
+        if burst.passSecond() { trim() }
         chunks.reclaim()
         outlet?.retryFailed()
         tellNeeds()

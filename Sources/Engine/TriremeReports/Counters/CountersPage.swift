@@ -177,14 +177,14 @@ public final class CountersReader {
     /// Whether the writer is there. Where it has not marked the file, a process that reused its number is mistaken for it.
     public var isLive: Bool { word(40) == 1 ? trm_file_is_marked(path) : kill(processID, 0) == 0 || errno == EPERM }
 
-    /// Whether the writer lives and has not written for ``Readiness/hungNanoseconds``. It may take a fifth of a second to say so.
+    /// Whether the writer lives and has not written for ``Readiness/hungNanoseconds``. It may take a third of a second to say so.
     public func isHung() -> Bool {
         let (writtenAt, now) = (word(32), trm_monotonic_nanoseconds())
         guard writtenAt > 0, max(now, writtenAt) - min(now, writtenAt) > Readiness.hungNanoseconds, isLive else {
             return false
         }
-        // A container may have a monotonic clock of its own.
-        for _ in 0..<20 where word(32) == writtenAt { usleep(10_000) }
+        // A container may have a monotonic clock of its own. A replica at rest writes four times a second.
+        for _ in 0..<35 where word(32) == writtenAt { usleep(10_000) }
         return word(32) == writtenAt
     }
 

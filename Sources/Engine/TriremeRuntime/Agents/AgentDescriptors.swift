@@ -16,7 +16,7 @@ struct AgentDescriptors {
     /// Returns a token that no earlier descriptor has had; `nil` if the kernel refuses.
     mutating func add(_ descriptor: Int32) -> UInt64? {
         let place = UInt32((~usedFiles).trailingZeroBitCount)
-        precondition(place < Agents.maximum, "more descriptors than agents")
+        precondition(place < Agents.places, "more descriptors than agents")
         guard trm_ring_borrow_file(ring, firstFile + place, descriptor) == 0 else { return nil }
         usedFiles |= 1 << place
         serial += 1

@@ -30,7 +30,9 @@ package final class AgentSeat: @unchecked Sendable {
     package let isStopped: Atomic<Bool> = Atomic(false)
     /// Set after the last call, once the closure and the descriptor are released.
     package let hasEnded: Atomic<Bool> = Atomic(false)
-    let port: ClientPort
+    /// `nil` for a *guest*: Trireme's own code, which is called only when its descriptor is readable or the agents are woken.
+    let port: ClientPort?
+    let wakeReactor: () -> Void
     /// A duplicate that this seat owns, or -1.
     let descriptor: Int32
     @exclusivity(unchecked) var work: ((inout AgentTurn) -> Void)?
@@ -41,7 +43,10 @@ package final class AgentSeat: @unchecked Sendable {
     @exclusivity(unchecked) var toldBytes: UInt64 = 0
 
     package init(port: ClientPort, descriptor: Int32, work: @escaping (inout AgentTurn) -> Void) {
-        (self.port, self.descriptor, self.work) = (port, descriptor, work)
+        (self.port, self.descriptor, self.work, wakeReactor) = (port, descriptor, work, port.wake)
+    }
+    package init(guestOf waker: Waker, descriptor: Int32, work: @escaping (inout AgentTurn) -> Void) {
+        (port, self.descriptor, self.work, wakeReactor) = (nil, descriptor, work, waker.wake)
     }
 
     func release() {

@@ -6,6 +6,8 @@ import Synchronization
 /// have come, and when a batch may leave. The reactor's thread, unless a member says otherwise.
 public final class Agents: @unchecked Sendable {
     package static var maximum: Int { 16 }
+    private static var guestsMaximum: Int { 2 }
+    static var places: Int { maximum + guestsMaximum }
     /// The others may replace a sequencer that pauses for so long.
     private static var pauseNanoseconds: UInt64 { 10_000_000 }
     private static var repeatNanoseconds: UInt64 { 30_000_000_000 }
@@ -14,10 +16,10 @@ public final class Agents: @unchecked Sendable {
         case tooMany, ended
     }
 
-    private let door: Mutex<(arrivals: [AgentSeat], count: Int, hasEnded: Bool)> = Mutex(([], 0, false))
+    private let door: Mutex<(arrivals: [AgentSeat], count: Int, guests: Int, hasEnded: Bool)> = Mutex(([], 0, 0, false))
     private let isWoken: Atomic<Bool> = Atomic(false)
     @exclusivity(unchecked) private var seats: [AgentSeat] = [] { didSet { present.replace(with: seats) } }
-    @exclusivity(unchecked) private var present: BorrowedList<AgentSeat> = BorrowedList(capacity: Agents.maximum)
+    @exclusivity(unchecked) private var present: BorrowedList<AgentSeat> = BorrowedList(capacity: Agents.places)
     @exclusivity(unchecked) private var descriptors: AgentDescriptors?
     @exclusivity(unchecked) private var warnAt: UInt64 = 0
     /// Where calls are noted, so that a crash or a stall names the agent. Set before the first one comes, as ``tell`` and ``clock`` are.
@@ -37,9 +39,10 @@ public final class Agents: @unchecked Sendable {
     /// A seat that is refused gets no call.
     package func add(_ seat: AgentSeat) -> Refusal? {
         let refusal: Refusal? = door.withLock { door in
-            guard !door.hasEnded, door.count < Self.maximum else { return door.hasEnded ? .ended : .tooMany }
+            let hasRoom: Bool = seat.port == nil ? door.guests < Self.guestsMaximum : door.count < Self.maximum
+            guard !door.hasEnded, hasRoom else { return door.hasEnded ? .ended : .tooMany }
             door.arrivals.append(seat)
-            door.count += 1
+            if seat.port == nil { door.guests += 1 } else { door.count += 1 }
             return nil
         }
         if refusal == nil { wake(for: seat) } else { seat.release() }
@@ -49,7 +52,7 @@ public final class Agents: @unchecked Sendable {
     /// A call follows that sees what this thread has written so far.
     package func wake(for seat: AgentSeat) {
         _ = isWoken.exchange(true, ordering: .releasing)
-        seat.port.wake()
+        seat.wakeReactor()
     }
 
     // MARK: The turn
@@ -58,15 +61,16 @@ public final class Agents: @unchecked Sendable {
     var areWoken: Bool { isWoken.load(ordering: .relaxed) }
 
     package func beginTurn() {
-        if areWoken, isWoken.exchange(false, ordering: .acquiring) { takeChanges() }
-        callEach { _ in true }
+        let wereWoken: Bool = areWoken && isWoken.exchange(false, ordering: .acquiring)
+        if wereWoken { takeChanges() }
+        callEach { $0.port != nil || wereWoken || !$0.isWatched && $0.turn.watchesDescriptor }
     }
 
     /// The engine asks for a batch next.
     package func offerRoom() {
         areOwedOffer = false
         callEach { seat in
-            seat.turn.isOffer = seat.turn.wantsRoom && !seat.port.hasFullBuffer
+            seat.turn.isOffer = seat.turn.wantsRoom && seat.port?.hasFullBuffer == false
             return seat.turn.isOffer
         }
     }
@@ -75,11 +79,11 @@ public final class Agents: @unchecked Sendable {
         var hasCalled = false
         callEach { seat in
             // An agent that leaves its outcomes gets no calls for them again.
-            guard case let written = seat.port.replies.publishedBytes,
+            guard let port = seat.port, case let written = port.replies.publishedBytes,
                 exchange(&seat.toldBytes, with: written) != written
             else { return false }
             hasCalled = true
-            return seat.port.hasReplies
+            return port.hasReplies
         }
         areOwedOffer = wantRoom && (hasCalled || areOwedOffer)
     }
@@ -96,15 +100,15 @@ public final class Agents: @unchecked Sendable {
         let start = clock()
         seat.turn.now = start
         if start >= seat.turn.dueAt { seat.turn.dueAt = .max }
-        record?.enter(MachineCall(.agent))
+        if seat.port != nil { record?.enter(MachineCall(.agent)) }
         seat.work?(&seat.turn)
-        record?.leave()
+        if seat.port != nil { record?.leave() }
         (seat.turn.isReadable, seat.turn.isOffer) = (false, false)
         if seat.turn.wantsEnd { wake(for: seat) }
         if !seat.isWatched, seat.turn.watchesDescriptor, let token = seat.token {
             seat.isWatched = descriptors?.watch(token) == true
         }
-        if case let took = clock() - start, took >= Self.pauseNanoseconds, start >= warnAt {
+        if seat.port != nil, case let took = clock() - start, took >= Self.pauseNanoseconds, start >= warnAt {
             warn(took: took, now: start)
         }
     }
@@ -133,7 +137,7 @@ public final class Agents: @unchecked Sendable {
 
     @inline(never) private func takeChanges() {
         for seat in door.withLock({ exchange(&$0.arrivals, with: []) }) {
-            seat.port.isOfAgent = true
+            seat.port?.isOfAgent = true
             seats.append(seat)
             guard seat.descriptor >= 0 else { continue }
             seat.token = descriptors?.add(seat.descriptor)
@@ -151,10 +155,10 @@ public final class Agents: @unchecked Sendable {
 
     private func finish(_ seat: AgentSeat) {
         if let token = seat.token.take() { descriptors?.remove(token, seat.descriptor) }
-        seat.port.shut()
+        seat.port?.shut()
         (seat.turn.isLast, seat.turn.isReadable) = (true, false)
         call(seat)
-        door.withLock { $0.count -= 1 }
+        door.withLock { if seat.port == nil { $0.guests -= 1 } else { $0.count -= 1 } }
         seat.release()
     }
 

@@ -43,7 +43,7 @@ extension ClientPort {
     func announce(closed: UInt64 = 0) {
         // Either this thread sees that the earlier buffer is taken, or the reactor sees the new commands before it sleeps.
         trm_fence()
-        if trm_spsc_count(full) <= closed { wake() }
+        if trm_spsc_count(full) <= closed { wakeOnce() }
     }
 
     /// Wakes the client's thread if it sleeps and waits for such news. Any thread.

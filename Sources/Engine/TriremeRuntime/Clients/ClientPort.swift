@@ -40,6 +40,8 @@ public final class ClientPort: @unchecked Sendable {
 
     // The client's own.
     @exclusivity(unchecked) private var filler = BufferFiller()
+    /// Set while the client gathers: whether the reactor has to be woken afterwards.
+    @exclusivity(unchecked) private var owesWake: Bool?
 
     // The reactor's own.
     /// Its place among the gateway's ports.
@@ -124,6 +126,15 @@ public final class ClientPort: @unchecked Sendable {
     }
 
     // MARK: The client's side
+
+    /// The reactor is woken after all that `body` submits. At the first command it would seal a batch with that one alone.
+    package func gathering(_ body: () -> Void) {
+        owesWake = false
+        body()
+        if owesWake.take() == true { wake() }
+    }
+    /// Wakes the reactor, now or at the end of the gathering.
+    @inline(__always) func wakeOnce() { if owesWake == nil { wake() } else { owesWake = true } }
 
     /// Copies one command in that fits into a batch. False when no buffer is free: that is back-pressure.
     public func append(_ command: UnsafeRawBufferPointer) -> Bool { filler.append(command, to: self) }

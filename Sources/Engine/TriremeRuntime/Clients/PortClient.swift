@@ -187,7 +187,7 @@ public struct PortClient {
             port.readTimer.begin(
                 &readLimit, inFlight: readTags.count, nextNumber: mayPollLate ? readTags.nextNumber : nil)
         }
-        if maySleep { port.wake() }
+        if maySleep { port.wakeOnce() }
         return nil
     }
 

@@ -55,6 +55,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         while budget > 0 {
             if execution.cursor.isActive {
                 guard execution.cursor.next <= execution.cursor.last else {
+                    guard execution.handed.firstSlot == .max || !application.isFiring else { return }
                     execution.cursor.isActive = false
                     continue
                 }

@@ -17,6 +17,7 @@ struct Reporting {
     /// The highest slot that was known to be decided when everything up to the one before had been executed, and when that was.
     var target: UInt64 = 0
     var targetMetAt: UInt64 = 0
+    var firing: FiringTime = FiringTime()
     /// Whether that took too long. A snapshot meets an old target, and may still leave this replica far behind.
     var wasTargetLate: Bool = false
     var sequencerKnownAt: UInt64 = 0
@@ -124,6 +125,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         (report.isRefusing, report.isRepairing) = (states.isRefusing, states.isRepairing)
         report.isProving = states.isProving
         report.resyncs = states.resync.counts
+        let firing = reporting.firing.take(portions: application.timerPortions, slot: executedSlot, now: now)
+        if firing > 0 { reporting.targetMetAt = min(now, reporting.targetMetAt + firing) }
         if executedSlot >= reporting.target {
             reporting.wasTargetLate = executedSlot < decided && now - min(now, reporting.targetMetAt) > lagNanoseconds
             reporting.target = decided
@@ -182,7 +185,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         told.isSeated = status.pointee.number.generation == core.epochs.current.seats[member].since
         // Its buffers fill up, and then it votes no more.
         if !told.isHeard || told.slotsBehind == 0 || status.pointee.executedSlot != reporting.executed[member].slot
-            || reporting.executed[member].since == 0
+            || reporting.executed[member].since == 0 || reporting.firing.isUnderWay(now: now)
         {
             reporting.executed[member] = (status.pointee.executedSlot, now)
         }

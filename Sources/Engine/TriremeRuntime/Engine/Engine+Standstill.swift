@@ -66,6 +66,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             // Reads have waited for that long, and their empty batch for nearly as long. A command would only get an unknown outcome.
             let haveReadsWaited = reads.isStalled && !own.maySealEmpty
             guard now - since >= settings.refuseAfterNanoseconds || haveReadsWaited else { return }
+            guard !reporting.firing.isUnderWay(now: now) || !hearsQuorum else { return }
             note("clients are refused: \(standstillReason.sentence)\(slowDisksAdvice)")
         }
         let reason = standstillReason

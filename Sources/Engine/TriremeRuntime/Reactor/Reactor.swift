@@ -149,7 +149,7 @@ public final class Reactor: @unchecked Sendable {
     }
     /// Any thread. Ends a shard's rest, so that it takes requests and reports a hundred times a second again.
     public func rouse() {
-        if options.shard != nil { isRoused.store(true, ordering: .releasing) }
+        isRoused.store(true, ordering: .releasing)
         waker.wake()
     }
 

@@ -75,7 +75,7 @@ struct ReactorRing: ~Copyable {
             // It only costs speed; said once.
             options.tell(.warning(Self.text(message)))
         }
-        let empty = [Int32](repeating: -1, count: Int(files) + 1 + Agents.maximum)
+        let empty = [Int32](repeating: -1, count: Int(files) + 1 + Agents.places)
         let registered = trm_ring_register_files(ring, empty, UInt32(empty.count))
         guard registered == 0 else {
             throw RuntimeError(

@@ -135,6 +135,8 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
     private mutating func followRest(now: UInt64) {
         let isResting = engine.core.rest.isResting
         engine.network.rest(isResting, excusing: engine.core.rest.excused)
+        // Other replicas have faulted their buffers in, so that no command waits for that.
+        guard reactor.options.shard != nil else { return }
         let traffic = engine.tally.counters.ownPayloadBytes + engine.network.counters.batchBytesReceived
         let calls = trim.turn(isResting: isResting, trafficBytes: traffic, pool: engine.pool, now: now) {
             engine.network.isAwaitingData($0)

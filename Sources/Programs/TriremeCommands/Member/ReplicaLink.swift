@@ -37,7 +37,7 @@ struct RunningReplica: ParsableArguments {
     func link() throws -> any ReplicaLink { try remote.link(otherwise: data, shard: shard.id) }
 
     /// Waits until a member that has just stopped no longer counts. A directory or an address may be a shard's, which takes longer.
-    static func awaitSettling() { usleep(UInt32(ReplicaHost.settlingMilliseconds(isShard: true)) * 1_000) }
+    static func awaitSettling() { usleep(UInt32(ReplicaHost.settlingMilliseconds) * 1_000) }
 
     /// The options that name the replica's process again.
     var words: String { data.map { "--data \($0)" } ?? "--at \(remote.at ?? "")" }

@@ -15,7 +15,4 @@ void trm_socket_wait(int socket, bool wants_to_write, int bell, uint64_t nanosec
 /// The same for an array of `struct pollfd`.
 void trm_sockets_wait(void *polls, uint32_t count, uint64_t nanoseconds);
 
-/// Names the calling thread, and blocks the signals that a program's own threads should get.
-void trm_socket_thread_begin(const char *name);
-
 #endif

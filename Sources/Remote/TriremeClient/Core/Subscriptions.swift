@@ -24,6 +24,11 @@ struct Subscriptions {
         var floor: UInt64 = 0
         /// Set while replicas say that its next entry is gone: which ones, how often, and the error of the one that keeps most.
         var search: (refusers: Set<Endpoint?>, refusals: Int, best: TriremeError)?
+
+        mutating func advance(to position: FeedPosition, time: UInt64) -> UInt64? {
+            (start, search) = (.after(position), nil)
+            return time < floor ? nil : tag
+        }
     }
 
     /// By the id in the protocol. No id is used twice, so late entries of one that has ended find nothing.
@@ -62,9 +67,11 @@ struct Subscriptions {
     }
     /// The subscription has everything up to an entry. Returns its tag, if the caller is to get that entry.
     mutating func advance(_ id: UInt64, to position: FeedPosition, time: UInt64) -> UInt64? {
-        guard let place = all.index(forKey: id) else { return nil }
-        (all.values[place].start, all.values[place].search) = (.after(position), nil)
-        return time < all.values[place].floor ? nil : all.values[place].tag
+        // Most clients have one subscription, which needs no hashing.
+        guard let place = all.count == 1 && all.keys.first == id ? all.startIndex : all.index(forKey: id) else {
+            return nil
+        }
+        return all.values[place].advance(to: position, time: time)
     }
 
     func progress(tag: UInt64) -> FeedProgress? { all.values.first { $0.tag == tag }?.progress }

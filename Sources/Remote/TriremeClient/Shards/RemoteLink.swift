@@ -58,12 +58,16 @@ private struct RemoteLink: ShardLink {
     var isConnected: Bool { cluster.isConnected }
 
     func admit(_ command: [UInt8]) throws(TriremeError) { try cluster.thread.commandCheck?.admit(command) }
-    func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) async throws(TriremeError) -> Reply {
+    nonisolated(nonsending) func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?)
+        async throws(TriremeError) -> Reply
+    {
         do { return try await cluster.submitWithPosition(command, deadline: deadline, timeout: timeout) } catch {
             throw named(error)
         }
     }
-    func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?) async throws(TriremeError) -> Reply {
+    nonisolated(nonsending) func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?)
+        async throws(TriremeError) -> Reply
+    {
         do { return try await cluster.readWithPosition(query, strength, timeout: timeout) } catch { throw named(error) }
     }
     func follow(_ kind: FeedKind, from start: FeedStart) -> any ShardSource {

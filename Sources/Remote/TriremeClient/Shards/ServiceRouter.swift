@@ -1,57 +1,87 @@
 // Sends a typed service's commands and queries to the shards of their keys, and runs its transactions.
 
-package final class ServiceRouter<Service: ShardedService>: Sendable {
+@usableFromInline package final class ServiceRouter<Service: ShardedService>: Sendable {
     private static var commandsMaximum: Int { 256 }
 
-    package let coder: ServiceCoder<Service>
+    @usableFromInline package let coder: ServiceCoder<Service>
     package let coordinator: Coordinator
     /// Where commuting commands go. It never changes, since a retry has to find its session in the shard of its first attempt ◆.
-    package let home: Int?
+    @usableFromInline package let home: Int?
     let router: ShardRouter
     private let usage: UsageCounter?
     private let shares: ShareRules<Service>? = .declared
+    // Code that is not inlined would look up the service's types for each of these.
+    @usableFromInline let hasShares: Bool = ShareRules<Service>.declared != nil
+    private let isMovable: Bool = Service.self is any MovableService.Type
+    private let replyNotice: @Sendable ([UInt8]) -> ShardNotice?
+    private let answerNotice: @Sendable ([UInt8]) -> ShardNotice?
 
     package init(_ router: ShardRouter, _ coder: ServiceCoder<Service>, home: Int? = nil, usage: UsageCounter? = nil) {
         (self.router, self.coder, self.home, self.usage) = (router, coder, home, usage)
         coordinator = Coordinator(router, coder.wires.steps)
+        (replyNotice, answerNotice) = (coder.wires.reply.notice, coder.wires.answer.notice)
     }
 
-    package func submit(_ command: Service.Command, deadline: Deadline?, timeout: Duration?) async throws(TriremeError)
-        -> (reply: Service.Reply, position: CommandPosition)
+    /// Only the parts that know the service's types are inlined.
+    @inlinable @inline(__always)
+    package nonisolated(nonsending) func submit(_ command: Service.Command, deadline: Deadline?, timeout: Duration?)
+        async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition)
     {
-        let bytes = coder.wires.command.encode(command)
-        if let home, shares?.commutes(command) == true {
-            return try await coder.reply(to: bytes) { () throws(TriremeError) in
-                try await router.link(to: home).submit(bytes, deadline: deadline, timeout: timeout)
+        let bytes: [UInt8] = coder.wires.command.encode(command)
+        let key: ShardKey? = home != nil && commutes(command) ? nil : Service.key(of: command)
+        let (reply, position): ([UInt8], CommandPosition) = try await submit(bytes, by: key, deadline, timeout)
+        if let value = reply.withUnsafeBytes(coder.wires.reply.value) { return (value, position) }
+        return (try coder.reply(reply, to: bytes), position)
+    }
+    @usableFromInline func commutes(_ command: Service.Command) -> Bool { shares?.commutes(command) == true }
+
+    /// - Parameter key: `nil` for the home shard.
+    @usableFromInline nonisolated(nonsending) func submit(
+        _ bytes: [UInt8], by key: ShardKey?, _ deadline: Deadline?, _ timeout: Duration?
+    ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
+        do throws(TriremeError) {
+            guard let key else {
+                guard let home else { preconditionFailure("a command has neither a key nor a home") }
+                return try await router.link(to: home).submit(bytes, deadline: deadline, timeout: timeout)
             }
-        }
-        let key = Service.key(of: command)
-        let range = key.range
-        usage?.note(range)
-        return try await coder.reply(to: bytes) { () throws(TriremeError) in
-            try await router.submit(
-                bytes, range: range, deadline: deadline, timeout: timeout, notice: coder.wires.reply.notice,
+            let range: Int = key.range
+            usage?.note(range)
+            return try await router.submit(
+                bytes, range: range, deadline: deadline, timeout: timeout, notice: replyNotice,
                 claim: { KeyClaim(KeyLock(key.lock, isShared: false), through: coordinator) })
+        } catch {
+            throw coder.explain(error, of: bytes)
         }
     }
 
-    package func query(_ query: Service.Query, _ strength: ReadStrength, timeout: Duration?) async throws(TriremeError)
-        -> (answer: Service.Answer, position: CommandPosition)
+    @inlinable @inline(__always)
+    package nonisolated(nonsending) func query(_ query: Service.Query, _ strength: ReadStrength, timeout: Duration?)
+        async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition)
     {
-        guard shares?.readsShare(query) != true else {
-            throw TriremeError(
-                .invalidArgument,
-                "the query reads a share, and one shard has only a part of the answer: ask it with view")
-        }
-        let (bytes, key) = (coder.wires.query.encode(query), Service.key(ofQuery: query))
-        let range = key.range
+        if hasShares { try checkReadsNoShare(query) }
+        let bytes: [UInt8] = coder.wires.query.encode(query)
+        let (answer, position): ([UInt8], CommandPosition) = try await read(
+            bytes, by: Service.key(ofQuery: query), strength, timeout)
+        if let value = answer.withUnsafeBytes(coder.wires.answer.value) { return (value, position) }
+        return (try coder.answer(answer, to: bytes), position)
+    }
+    @usableFromInline func checkReadsNoShare(_ query: Service.Query) throws(TriremeError) {
+        guard shares?.readsShare(query) == true else { return }
+        throw TriremeError(
+            .invalidArgument, "the query reads a share, and one shard has only a part of the answer: ask it with view")
+    }
+
+    @usableFromInline nonisolated(nonsending) func read(
+        _ bytes: [UInt8], by key: ShardKey, _ strength: ReadStrength, _ timeout: Duration?
+    ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
+        let range: Int = key.range
         usage?.note(range)
-        return try await coder.answer(to: bytes) { () throws(TriremeError) in
-            try await router.read(
-                bytes, range: range, strength, timeout: timeout,
-                mayHaveMoved: strength.position != nil && Service.self is any MovableService.Type,
-                notice: coder.wires.answer.notice,
-                claim: { KeyClaim(KeyLock(key.lock, isShared: true), through: coordinator) })
+        do throws(TriremeError) {
+            return try await router.read(
+                bytes, range: range, strength, timeout: timeout, mayHaveMoved: strength.position != nil && isMovable,
+                notice: answerNotice, claim: { KeyClaim(KeyLock(key.lock, isShared: true), through: coordinator) })
+        } catch {
+            throw coder.explain(error, ofQuery: bytes)
         }
     }
 

@@ -5,7 +5,7 @@ extension ShardRouter {
     package typealias NoticeReader = ([UInt8]) -> ShardNotice?
 
     /// The link repeats a command at its own shard until that one answers. Only a notice sends it to another one ◆.
-    package func submit(
+    package nonisolated(nonsending) func submit(
         _ command: [UInt8], range: Int, deadline: Deadline?, timeout: Duration?, notice: NoticeReader = { _ in nil },
         claim: () -> KeyClaim? = { nil }
     ) async throws(TriremeError) -> ShardLink.Reply {
@@ -17,7 +17,7 @@ extension ShardRouter {
 
     /// - Parameter mayHaveMoved: whether a position of another shard may be that of a command for this key, after a move that this process
     ///   has not heard of.
-    package func read(
+    package nonisolated(nonsending) func read(
         _ query: [UInt8], range: Int, _ strength: ReadStrength, timeout: Duration?, mayHaveMoved: Bool = false,
         notice: NoticeReader = { _ in nil }, claim: () -> KeyClaim? = { nil }
     ) async throws(TriremeError) -> ShardLink.Reply {
@@ -36,9 +36,9 @@ extension ShardRouter {
         }
     }
 
-    private func following(
+    @inline(__always) private nonisolated(nonsending) func following(
         _ range: Int, timeout: Duration?, _ readNotice: NoticeReader, _ makeClaim: () -> KeyClaim?,
-        attempt: (Duration?) async throws(TriremeError) -> ShardLink.Reply
+        attempt: nonisolated(nonsending) (Duration?) async throws(TriremeError) -> ShardLink.Reply
     ) async throws(TriremeError) -> ShardLink.Reply {
         var retries = Retries(timeout: timeout)
         var claim: KeyClaim?
@@ -73,7 +73,9 @@ extension ShardRouter {
         }
     }
 
-    private func link(to moved: Int?, of range: Int) async throws(TriremeError) -> any ShardLink {
+    @inline(__always) private nonisolated(nonsending) func link(to moved: Int?, of range: Int)
+        async throws(TriremeError) -> any ShardLink
+    {
         guard let moved else { return try link(to: atlas.founder(ofRange: range)) }
         try await atlas.find(moved)
         return try link(to: moved)

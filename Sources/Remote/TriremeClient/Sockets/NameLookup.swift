@@ -1,5 +1,6 @@
 // Looks a host name up on a thread of its own, since that may take seconds.
 import Synchronization
+import TriremeAwaits
 import TriremeClientProtocol
 
 final class NameLookup: Sendable {

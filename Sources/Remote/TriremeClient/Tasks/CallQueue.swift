@@ -1,4 +1,5 @@
 // The calls of one kind that wait for room in flight. The client's thread.
+import TriremeAwaits
 import TriremeClientProtocol
 
 /// A call that times out here costs the cluster nothing, unlike one that waits in a socket.
@@ -6,7 +7,9 @@ final class CallQueue {
     private let client: RemoteClient
     /// `nil` for holds and registers, which have no limit.
     private let kind: RequestQueue?
-    private var calls: Fifo<Call> = Fifo()
+    @exclusivity(unchecked) private var calls: Fifo<AwaitedCall> = Fifo()
+    /// So many of the newest have not been alerted, if they still wait.
+    @exclusivity(unchecked) private var unalerted: Int = 0
     private var limit: FlightLimit
     private var inFlightBeforeCollecting: Int = 0
 
@@ -20,8 +23,17 @@ final class CallQueue {
     var room: Int { limit.count - inFlight }
     var isEmpty: Bool { calls.isEmpty }
 
-    func append(_ call: Call) { calls.append(call) }
-    func keep(where isWaiting: (Call) -> Bool) {
+    func append(_ call: AwaitedCall) {
+        calls.append(call)
+        unalerted += 1
+    }
+    /// A call that is cancelled while it waits here is never sent.
+    func alertWaiting(through runner: TaskRunner) {
+        for place in max(0, calls.count - exchange(&unalerted, with: 0))..<calls.count {
+            calls[place].alert(through: runner)
+        }
+    }
+    func keep(where isWaiting: (AwaitedCall) -> Bool) {
         for _ in 0..<calls.count { if let call = calls.popFirst(), isWaiting(call) { calls.append(call) } }
     }
 
@@ -30,24 +42,21 @@ final class CallQueue {
         var isSeen: Bool = false
         while let call = calls.popFirst() {
             isSeen = isSeen || !call.isOver
-            call.end(.failure(error))
+            call.refuse(error)
         }
         return isSeen
     }
 
     /// Returns false if the client itself has no room.
-    func submit(_ submit: (Call) throws(TriremeError) -> Void) -> Bool {
+    ///
+    /// - Parameter submit: returns whether the call has left.
+    func submit(_ submit: (AwaitedCall) throws(TriremeError) -> Bool) -> Bool {
         var room: Int = room
         while !calls.isEmpty, room > 0 {
-            let call: Call = calls[0]
-            do {
-                try call.submit { () throws(TriremeError) in
-                    try submit(call)
-                    room -= 1
-                }
-            } catch {
+            let call: AwaitedCall = calls[0]
+            do { if try submit(call) { room -= 1 } } catch {
                 if error.code == .overloaded { return false }
-                call.end(.failure(error))
+                call.refuse(error)
             }
             calls.popFirst()
         }
@@ -69,8 +78,8 @@ final class CallQueue {
             limit.note(outcomes: outcomes, at: now)
         }
         let answeredAt: UInt64 = now + limit.neededNanoseconds
-        while answeredAt > now, !calls.isEmpty, calls[0].timesOutAt < answeredAt, let call = calls.popFirst() {
-            call.end(.failure(call.strength == nil ? .commandWouldBeLate : .readWouldBeLate))
+        while answeredAt > now, !calls.isEmpty, calls[0].terms.timesOutAt < answeredAt, let call = calls.popFirst() {
+            call.refuse(call.terms.isRead ? .readWouldBeLate : .commandWouldBeLate)
         }
         return answeredAt
     }

@@ -1,13 +1,13 @@
 // The thread that runs one fast client for any number of tasks.
-import CTriremeMemory
 import Synchronization
+import TriremeAwaits
 import TriremeClientProtocol
 import TriremeCore
 
-/// Tasks post jobs. All else belongs to the thread.
-@usableFromInline final class ClientThread: @unchecked Sendable {
+/// Tasks post jobs. All else belongs to the thread. It also runs the answered tasks, and another thread takes over if one of those blocks.
+@usableFromInline final class ClientThread: CallTaker, @unchecked Sendable {
     enum Job {
-        case call(Call)
+        case call(AwaitedCall)
         case group(CommandGroup)
         /// A group's caller has got `sessionEnded`.
         case sawSessionEnd
@@ -27,18 +27,23 @@ import TriremeCore
     /// `nil` once the thread has ended.
     private let inbox: Mutex<[Job]?> = Mutex([])
     private let published: Mutex<Facts> = Mutex(Facts())
+    /// Set under the inbox's lock.
+    private let isClosing: Atomic<Bool> = Atomic(false)
     private let isAbandoned: Atomic<Bool> = Atomic(false)
 
     private let client: RemoteClient
     /// Of a typed client. Any thread may use it.
     let commandCheck: CommandCheck?
-    @exclusivity(unchecked) private var nextTag: UInt64 = 0
+    private let runner: TaskRunner = TaskRunner()
+    /// The tags of calls are lower, and those of groups higher.
+    private static var firstFeedTag: UInt64 { 1 << 62 }
+    private var nextFeedTag: UInt64 = ClientThread.firstFeedTag
     /// By `RequestQueue.index`, and then one for all other calls.
     private let queues: [CallQueue]
     private var commands: CallQueue { queues[RequestQueue.commands.index] }
-    private var turn: Int = 0
+    @exclusivity(unchecked) private var turn: Int = 0
     private let groups: GroupQueue = GroupQueue()
-    @exclusivity(unchecked) private var calls: [UInt64: Call] = [:]
+    @exclusivity(unchecked) private var calls: CallTable = CallTable()
     private var feeds: [UInt64: FeedBuffer] = [:]
     /// The session has ended, and only calls that had timed out were told. So the next commands are refused too.
     @exclusivity(unchecked) private var unseenSessionEnd: TriremeError?
@@ -49,7 +54,7 @@ import TriremeCore
     init(unconnected settings: RemoteSettings) throws(TriremeError) {
         client = try RemoteClient(settings)
         (commandCheck, queues) = (client.commandCheck, Self.makeQueues(of: client, settings))
-        try detachThread(named: "trireme-client") { [self] in run() }
+        try detachThread(named: "trireme-client") { [self] in begin() }
     }
 
     /// Returns once a replica has let the client in.
@@ -64,7 +69,7 @@ import TriremeCore
                     try detachThread(named: "trireme-client") { [self] in
                         let failure = connect(timeout: settings.timeout)
                         waiter.resume(returning: failure)
-                        if failure == nil, !wantsMap { run() }
+                        if failure == nil, !wantsMap { begin() }
                     }
                 } catch {
                     waiter.resume(returning: error)
@@ -79,22 +84,70 @@ import TriremeCore
     var facts: Facts { published.withLock { $0 } }
 
     func post(_ job: Job) {
-        let count = inbox.withLock { inbox in
+        let count: Int? = inbox.withLock { inbox in
+            if case .call = job, isClosing.load(ordering: .relaxed) { return nil }
             inbox?.append(job)
             return inbox?.count
         }
-        if count == 1 { client.wake() }
+        if count == 1 {
+            client.wake()
+            runner.noteWork()
+        }
         if count == nil { Self.refuse(job) }
     }
 
     private static func refuse(_ job: Job) {
         switch job {
-        case .call(let call): call.end(.failure(.clientIsClosed))
+        case .call(let call): call.refuse(.clientIsClosed)
         case .group(let group): group.refuse(.clientIsClosed)
         case .subscribe(_, _, let buffer): buffer.fail(.clientIsClosed)
         case .unsubscribe, .ask, .sawSessionEnd: break
         case .close(_, let waiter): waiter?.resume()
         }
+    }
+
+    // MARK: Calls
+
+    /// The task then fills it and runs it.
+    @usableFromInline func call(deadline: Deadline?, timeout: Duration?) throws(TriremeError) -> AwaitedCall {
+        var terms: CallTerms = CallTerms(timeout: timeout)
+        terms.deadline = deadline
+        return try AwaitedCall(terms, to: self)
+    }
+    @usableFromInline func call(reading strength: ReadStrength, timeout: Duration?) throws(TriremeError) -> AwaitedCall
+    {
+        try AwaitedCall(CallTerms(reading: strength, timeout: timeout), to: self)
+    }
+    /// Its bytes are a `RegisterCall`.
+    func call(ofRegisterReading strength: ReadStrength?, timeout: Duration) throws(TriremeError) -> AwaitedCall {
+        var terms: CallTerms = CallTerms(reading: strength, timeout: timeout)
+        terms.kind = .register
+        return try AwaitedCall(terms, to: self)
+    }
+    func call(for hold: HoldRequest, timeout: Duration?) throws(TriremeError) -> AwaitedCall {
+        var terms: CallTerms = CallTerms(timeout: timeout)
+        terms.kind = .hold
+        let call: AwaitedCall = try AwaitedCall(terms, to: self)
+        call.errand = hold
+        return call
+    }
+
+    package func take(_ call: Unmanaged<AwaitedCall>) { post(.call(call.takeRetainedValue())) }
+    package func take(_ calls: ArraySlice<Unmanaged<AwaitedCall>>, from runner: TaskRunner) {
+        guard runner === self.runner else { return calls.forEach(take) }
+        for call in calls { append(call.takeRetainedValue()) }
+    }
+
+    package func error(of abandonment: Abandonment, isRead: Bool, isInFlight: Bool) -> TriremeError {
+        let reason: Sentence = abandonment == .late ? "no reply came within the timeout" : "\(.cancelled)"
+        guard !isRead else {
+            return TriremeError(
+                abandonment == .late ? .unavailable : .notSubmitted, reason + ": the read had no effect",
+                cause: AbandonedRead(reason: reason))
+        }
+        return isInFlight
+            ? TriremeError(.outcomeUnknown, reason + ": the command may have been executed, or may be later")
+            : TriremeError(.notSubmitted, reason + ": the command was not sent")
     }
 
     // MARK: The thread
@@ -115,17 +168,24 @@ import TriremeCore
         return nil
     }
 
+    private func begin() {
+        client.dropReads { [unowned self] in !calls.isAwaited($0) }
+        // A weak reference would slow each retain of this object down. `close` ends the cycle.
+        runner.onReplacement { [self] in (try? detachThread(named: "trireme-client") { self.run() }) != nil }
+        run()
+    }
+
+    private var hasOtherWork: Bool {
+        client.outstanding > 0 || groups.hasWaiting || queues.contains { !$0.isEmpty }
+            || inbox.withLock { $0?.isEmpty == false }
+    }
+
     private func run() {
-        client.dropReads { [unowned self] in calls[$0]?.isOver ?? true }
-        while true {
+        while runner.run(hasOtherWork: { hasOtherWork }) {
             var jobs = inbox.withLock { exchange(&$0, with: []) ?? [] }[...]
-            Self.prefetch(jobs.prefix(1_024))
             while let job = jobs.popFirst() {
                 switch job {
-                case .call(let call):
-                    queue(for: call).append(call)
-                    call.prefetchBytes()
-                    alarm = min(alarm, call.timesOutAt)
+                case .call(let call): append(call)
                 case .group(let group): groups.append(group)
                 case .sawSessionEnd: unseenSessionEnd = nil
                 case .subscribe(let feed, let start, let buffer): subscribe(to: feed, from: start, buffer)
@@ -135,29 +195,41 @@ import TriremeCore
                 }
             }
             if let unseenSessionEnd { refuseWaiting(unseenSessionEnd) }
-            groups.takeTurns(groups: submitGroups) { [before = nextTag] in
+            groups.takeTurns(groups: submitGroups) { [before = calls.added] in
                 let hasWaiting: Bool = submitQueued()
-                return (nextTag > before, hasWaiting)
+                return (calls.added > before, hasWaiting)
             }
+            for queue in queues { queue.alertWaiting(through: runner) }
             collectTimed()
         }
     }
 
-    /// Other cores have just written the calls. A job is one reference, which is read as a word, since a retain would wait for the call.
-    private static func prefetch(_ jobs: ArraySlice<Job>) {
-        jobs.withUnsafeBytes { bytes in
-            for offset in stride(from: 0, to: bytes.count, by: MemoryLayout<Job>.stride) {
-                guard let object = bytes.load(fromByteOffset: offset, as: UnsafeRawPointer?.self) else { continue }
-                for line in 0..<2 { trm_prefetch_line_to_write(object + 64 * line) }
-            }
-        }
+    private func append(_ call: AwaitedCall) {
+        queue(for: call.terms).append(call)
+        alarm = min(alarm, call.terms.timesOutAt)
     }
 
     private func close(timeout: Duration, refusing jobs: [Job]) {
+        // No patrol runs while the session ends, so no call may wait without its alert.
+        var jobs: [Job] =
+            jobs
+            + inbox.withLock { inbox in
+                isClosing.store(true, ordering: .relaxed)
+                return exchange(&inbox, with: []) ?? []
+            }
+        jobs.removeAll { job in
+            guard case .call = job else { return false }
+            Self.refuse(job)
+            return true
+        }
+        for queue in queues { queue.refuseAll(.clientIsClosed) }
+        calls.alertAll(through: runner)
+        runner.leaveToPool()
         client.close(timeout: timeout)
         collect(waitingAtMost: nil)
+        runner.leaveToPool()
+        runner.onReplacement { true }
         groups.refuseWaiting(.clientIsClosed)
-        for queue in queues { queue.refuseAll(.clientIsClosed) }
         (inbox.withLock { $0.take() ?? [] } + jobs).forEach(Self.refuse)
     }
 
@@ -166,36 +238,39 @@ import TriremeCore
         return kinds.map { CallQueue($0, of: client, settings) }
     }
 
-    private func queue(for call: Call) -> CallQueue {
-        guard call.hold == nil, !call.isOfRegister else { return queues[queues.count - 1] }
-        return queues[(call.strength.map(RequestQueue.init) ?? .commands).index]
+    private func queue(for terms: borrowing CallTerms) -> CallQueue {
+        guard terms.kind == .command else { return queues[queues.count - 1] }
+        return queues[(terms.strength.map(RequestQueue.init) ?? .commands).index]
     }
 
     /// Returns whether calls wait for room that a group would take.
     private func submitQueued() -> Bool {
         for _ in queues.indices {
-            let before: UInt64 = nextTag
+            let before: UInt64 = calls.added
             let hasRoom: Bool = queues[turn].isEmpty || queues[turn].submit(submit)
             // A queue keeps its turn until it has got some of the client's room.
-            if hasRoom || nextTag > before { turn = (turn + 1) % queues.count }
+            if hasRoom || calls.added > before { turn = (turn + 1) % queues.count }
             guard hasRoom else { return true }
         }
         return !commands.isEmpty
     }
 
-    private func submit(_ call: Call) throws(TriremeError) {
-        let bytes = call.bytes
-        if call.isOfRegister {
-            try client.submit(registerCall: bytes, tag: nextTag)
-        } else if let strength = call.strength {
-            try client.submitRead(bytes.span.bytes, strength, tag: nextTag)
-        } else if let hold = call.hold {
-            try client.submit(hold, tag: nextTag)
-        } else {
-            try commandCheck?.admit(bytes)
-            try client.submit(bytes.span.bytes, deadline: call.deadline, tag: nextTag)
+    private func submit(_ call: AwaitedCall) throws(TriremeError) -> Bool {
+        let tag: UInt64 = calls.nextTag
+        let hasLeft: Bool = try call.depart { (bytes) throws(TriremeError) in
+            if call.terms.kind == .register {
+                try client.submit(registerCall: Array(bytes), tag: tag)
+            } else if call.terms.kind == .hold, let hold = call.errand as? HoldRequest {
+                try client.submit(hold, tag: tag)
+            } else if let strength = call.terms.strength {
+                try client.submitRead(bytes, strength, tag: tag)
+            } else {
+                try commandCheck?.admit(bytes)
+                try client.submit(bytes, deadline: call.terms.deadline, tag: tag)
+            }
         }
-        (calls[nextTag], nextTag) = (call, nextTag + 1)
+        if hasLeft { calls.add(call) }
+        return hasLeft
     }
 
     private func submitGroups() {
@@ -214,8 +289,9 @@ import TriremeCore
     private func collectTimed() {
         let before: UInt64 = monotonicNanoseconds()
         for queue in queues { queue.willCollect(now: before) }
-        let hasGivenUp: Bool = collect(
-            waitingAtMost: .nanoseconds(min(timeOutCalls(now: before), Connector.tickNanoseconds)))
+        let pause: UInt64 = min(
+            timeOutCalls(now: before), calls.patrol(now: before, through: runner), Connector.tickNanoseconds)
+        let hasGivenUp: Bool = collect(waitingAtMost: runner.hasWork ? nil : .nanoseconds(pause))
         let now: UInt64 = monotonicNanoseconds()
         for queue in queues {
             let answeredAt: UInt64 = queue.didCollect(hasGivenUp: hasGivenUp, now: now)
@@ -225,9 +301,9 @@ import TriremeCore
 
     private func subscribe(to feed: FeedKind, from start: FeedStart, _ buffer: FeedBuffer) {
         do {
-            try client.subscribe(to: feed, from: start, tag: nextTag)
-            ask(nextTag, for: buffer)
-            (feeds[nextTag], nextTag) = (buffer, nextTag + 1)
+            try client.subscribe(to: feed, from: start, tag: nextFeedTag)
+            ask(nextFeedTag, for: buffer)
+            (feeds[nextFeedTag], nextFeedTag) = (buffer, nextFeedTag + 1)
         } catch {
             buffer.fail(error)
         }
@@ -241,11 +317,15 @@ import TriremeCore
     /// Returns whether a request has failed because no replica answers.
     @discardableResult private func collect(waitingAtMost timeout: Duration?) -> Bool {
         var hasGivenUp: Bool = false
-        var answered: [Call.Waiter] = []
         var isPublished = false
+        // Entries come in rows of one subscription, which need no hashing each.
+        var last: (tag: UInt64, buffer: FeedBuffer)?
         var (sessionEnd, isEndSeen): (TriremeError?, Bool) = (nil, false)
         client.collect(waitingAtMost: timeout) { tag, entry in
-            if feeds[tag]?.append(entry) == false { unsubscribe(tag) }
+            if last?.tag != tag { last = feeds[tag].map { (tag, $0) } }
+            guard last?.buffer.append(entry) == false else { return }
+            unsubscribe(tag)
+            last = nil
         } _: { tag, outcome, position in
             switch outcome {
             case .reply: break
@@ -254,30 +334,24 @@ import TriremeCore
                     hasGivenUp = true
                 }
                 if error.code == .sessionEnded {
-                    (sessionEnd, isEndSeen) = (error, isEndSeen || calls[tag]?.isOver == false)
+                    (sessionEnd, isEndSeen) = (error, isEndSeen || calls.isAwaited(tag))
                 }
             }
-            guard tag < GroupQueue.firstTag else {
-                if !exchange(&isPublished, with: true) { publish() }
-                return groups.note(outcome, at: position)
-            }
-            switch (outcome, calls.removeValue(forKey: tag), position) {
-            case (.reply(let bytes), let call?, let position?):
-                call.settle(.init(reply: bytes, at: position)).map { answered.append($0) }
-            case (.refused(let error), let call?, _), (.unknown(let error), let call?, _):
-                call.settle(.failure(error)).map { answered.append($0) }
-            case (.refused(let error), nil, _): feeds.removeValue(forKey: tag)?.fail(error)
-            default: break
+            // A task that has its reply sees the session of that reply.
+            if !exchange(&isPublished, with: true) { publish() }
+            guard tag < GroupQueue.firstTag else { return groups.note(outcome, at: position) }
+            if tag < Self.firstFeedTag {
+                calls.remove(tag)?.end(with: outcome, at: position, through: runner)
+            } else if case .refused(let error) = outcome {
+                feeds.removeValue(forKey: tag)?.fail(error)
             }
         }
-        // A task that has its reply sees the session of that reply.
         publish()
         groups.publish()
         if let sessionEnd {
             unseenSessionEnd = isEndSeen ? nil : sessionEnd
             refuseWaiting(sessionEnd)
         }
-        Call.resume(answered)
         for (tag, buffer) in feeds {
             client.progress(of: tag).map(buffer.note)
             buffer.announce()
@@ -300,12 +374,12 @@ import TriremeCore
     private func timeOutCalls(now: UInt64) -> UInt64 {
         guard now >= alarm else { return alarm - now }
         var next: UInt64 = .max
-        func isWaiting(_ call: Call) -> Bool {
-            if call.timesOutAt <= now { call.timeOut() } else { next = min(next, call.timesOutAt) }
+        func isWaiting(_ call: AwaitedCall) -> Bool {
+            if call.terms.timesOutAt <= now { call.timeOut() } else { next = min(next, call.terms.timesOutAt) }
             return !call.isOver
         }
         for queue in queues { queue.keep(where: isWaiting) }
-        calls = calls.filter { isWaiting($0.value) }
+        calls.keep(where: isWaiting)
         alarm = max(next, now + 1_000_000)
         return alarm - now
     }

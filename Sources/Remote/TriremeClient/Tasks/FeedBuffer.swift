@@ -4,16 +4,14 @@ import Synchronization
 /// When it is full, the subscription ends, and begins again after the last entry once the consumer has taken them. So a slow consumer
 /// holds up no reply.
 final class FeedBuffer: Sendable {
-    typealias Entry = FeedEntry<[UInt8]>
     enum News {
         /// With a start, the subscription has to begin again there.
-        case entries([Entry], FeedStart?, passed: UInt64)
+        case entries(FeedChunk, FeedStart?, passed: UInt64)
         case failure(TriremeError)
         case cancelled
     }
     private struct State {
-        var entries: [Entry] = []
-        var bytes: Int = 0
+        var chunk: FeedChunk = FeedChunk()
         /// A time mark after the entries that the consumer has not got; 0 for none.
         var passed: UInt64 = 0
         var progress: FeedProgress = FeedProgress()
@@ -33,13 +31,9 @@ final class FeedBuffer: Sendable {
 
     /// Returns whether there is room for more. ``announce()`` tells the consumer.
     func append(_ entry: FeedEntry<UnsafeRawBufferPointer>) -> Bool {
-        let copy = Entry(
-            position: entry.position, timestamp: entry.timestamp, session: entry.session, version: entry.version,
-            value: Array(entry.value))
-        return state.withLock { state in
-            state.entries.append(copy)
-            state.bytes += copy.value.count + MemoryLayout<Entry>.stride
-            return state.bytes < Self.bytesMaximum
+        state.withLock { state in
+            state.chunk.append(entry)
+            return state.chunk.memoryBytes < Self.bytesMaximum
         }
     }
     /// It holds after the entries that were appended.
@@ -66,7 +60,7 @@ final class FeedBuffer: Sendable {
                 await withCheckedContinuation { waiter in
                     let hasNews = state.withLock { state in
                         state.waiter = waiter
-                        return !state.entries.isEmpty || state.passed > 0 || state.error != nil
+                        return !state.chunk.entries.isEmpty || state.passed > 0 || state.error != nil
                     }
                     if hasNews || Task.isCancelled { announce() }
                 }
@@ -79,10 +73,10 @@ final class FeedBuffer: Sendable {
 
     private func take() -> News? {
         state.withLock { state in
-            guard !state.entries.isEmpty || state.passed > 0 else { return state.error.map(News.failure) }
-            let wasFull = exchange(&state.bytes, with: 0) >= Self.bytesMaximum
-            let start = wasFull ? FeedStart.after(state.entries.last?.position) : nil
-            return .entries(exchange(&state.entries, with: []), start, passed: exchange(&state.passed, with: 0))
+            guard !state.chunk.entries.isEmpty || state.passed > 0 else { return state.error.map(News.failure) }
+            let wasFull = state.chunk.memoryBytes >= Self.bytesMaximum
+            let start = wasFull ? FeedStart.after(state.chunk.entries.last?.position) : nil
+            return .entries(exchange(&state.chunk, with: FeedChunk()), start, passed: exchange(&state.passed, with: 0))
         }
     }
 }

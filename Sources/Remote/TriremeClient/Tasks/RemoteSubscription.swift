@@ -1,7 +1,7 @@
 // One subscription of a task's client, for a feed or for a merge.
 
 /// It keeps its client open, and ends when nobody refers to it.
-final class RemoteSubscription: ShardSource {
+@usableFromInline final class RemoteSubscription: ShardSource {
     private let buffer: FeedBuffer = FeedBuffer()
     private let cluster: RemoteCluster
     private let kind: FeedKind
@@ -16,18 +16,19 @@ final class RemoteSubscription: ShardSource {
         cluster.feedThreads.giveBack(thread)
     }
 
-    func next() async throws(TriremeError) -> (entries: [FeedBuffer.Entry], passed: UInt64) {
-        try await next(isolation: nil)
+    func next() async throws(TriremeError) -> (entries: [FeedEntry<[UInt8]>], passed: UInt64) {
+        let (chunk, passed): (FeedChunk, UInt64) = try await next(isolation: nil)
+        return (chunk.separated, passed)
     }
-    func next(isolation: isolated (any Actor)?) async throws(TriremeError)
-        -> (entries: [FeedBuffer.Entry], passed: UInt64)
-    {
+    @usableFromInline func next(isolation: isolated (any Actor)?) async throws(TriremeError) -> (
+        chunk: FeedChunk, passed: UInt64
+    ) {
         switch await buffer.next(isolation: isolation) {
         case .entries(let entries, let start, let passed):
             if let start { thread.post(.subscribe(kind, start, buffer)) }
             return (entries, passed)
         case .failure(let error): throw error
-        case .cancelled: return ([], 0)
+        case .cancelled: return (FeedChunk(), 0)
         }
     }
 

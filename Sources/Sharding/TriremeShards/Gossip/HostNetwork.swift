@@ -2,6 +2,7 @@
 import CTriremeSockets
 import Glibc
 import Synchronization
+import TriremeAwaits
 import TriremeClientProtocol
 
 package final class HostNetwork: Sendable {
