@@ -64,7 +64,7 @@ class BlockingTests(Case):
         return total(self.client.read()) - total(self.before)
 
     def test_thousands_of_commands_take_one_call(self) -> None:
-        with unittest.mock.patch.object(_handle.Handle, "send", autospec=True, side_effect=_handle.Handle.send) as send:
+        with unittest.mock.patch.object(_handle.Handle, "send_packed", autospec=True, side_effect=_handle.Handle.send_packed) as send:
             replies = self.client.submit_many([add(1)] * 3_000)
         self.assertEqual(send.call_count, 1)
         self.assertEqual(sorted(total(reply) - total(self.before) for reply in replies), list(range(1, 3_001)))
@@ -158,6 +158,50 @@ class BlockingTests(Case):
                     wait()  # type: ignore[operator]
         self.client.submit(add(7))
         self.assertEqual(event(next(events))[1], 7)
+
+    def test_a_caller_polls_for_its_lone_request_itself(self) -> None:
+        threads, poll = set(), _handle.Handle.poll
+
+        def noting(handle: _handle.Handle, timeout_ms: int) -> list[_handle.Completion]:
+            if completions := poll(handle, timeout_ms):
+                threads.add(threading.current_thread())
+            return completions
+        with unittest.mock.patch.object(_handle.Handle, "poll", noting):
+            for _ in range(200):
+                self.client.submit(add(1))
+        self.assertIn(threading.current_thread(), threads)
+        self.assertEqual(self.added(), 200)
+
+    def test_a_signal_handler_may_use_the_client_whose_call_it_interrupts(self) -> None:
+        replies = []
+
+        def handle(*_: object) -> None:
+            replies.append(total(self.client.submit(add(1), timeout=30)))
+            if len(replies) < 600:
+                signal.setitimer(signal.ITIMER_REAL, (1 + len(replies) * 37 % 900) / 1e6)
+        self.addCleanup(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, handle))
+        signal.setitimer(signal.ITIMER_REAL, 0.001)
+        while len(replies) < 700:
+            replies.append(total(self.client.submit(add(1), timeout=30)))
+        signal.setitimer(signal.ITIMER_REAL, 0)
+        self.assertEqual(sorted(reply - total(self.before) for reply in replies), list(range(1, len(replies) + 1)))
+
+    def test_a_signal_handler_may_wait_for_a_thread_that_uses_the_client(self) -> None:
+        replies = []
+
+        def handle(*_: object) -> None:
+            other = threading.Thread(target=lambda: replies.append(self.client.submit(add(0))), daemon=True)
+            other.start()
+            other.join(60)
+            self.assertFalse(other.is_alive())
+        self.addCleanup(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, handle))
+        count = 0
+        for number in range(5):
+            signal.setitimer(signal.ITIMER_REAL, 0.01)
+            while len(replies) == number:
+                self.client.submit(add(1))
+                count += 1
+        self.assertEqual(self.added(), count)
 
     def test_the_session_outlasts_a_program_that_makes_no_call(self) -> None:
         with trireme.Client(Settings(ADDRESS, session_idle=3, renews_session=False)) as client:

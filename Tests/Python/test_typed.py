@@ -5,6 +5,7 @@ import datetime
 import decimal
 import itertools
 import os
+import random
 import socket
 import subprocess
 import unittest
@@ -14,7 +15,7 @@ from unittest import mock
 
 import trireme
 from trireme import Code, Cursor, Settings, Start
-from trireme._schema import Schema
+from trireme._schema import Role, Schema
 
 MOVE = os.environ.get("MOVE")
 SETTINGS = Settings(os.environ["ADDRESS"], by_key=bool(MOVE), connect_timeout=60, progress_timeout=60, datetimes=True)
@@ -44,6 +45,37 @@ class Values(unittest.TestCase):
         self.assertEqual(self.service.submit({"echo": EVERYTHING}, **routed("")).value, {"echoed": EVERYTHING})
         self.assertEqual(self.service.submit("nothing", **routed("")).value, "nothing")
         self.assertIn("Everything", self.service.schema["types"])
+
+    def test_a_compiled_codec_agrees_with_the_library(self) -> None:
+        schema, dice = self.service._decoder.schema, random.Random(1)
+        odd: list[Any] = [None, True, -1, 2**63, 2**64, 1.5, float("nan"), "", "7", "é", "\ud800", b"x", [], [1], {}, {"key": "a"}, (1, 2)]
+
+        def outcome(call: Any, *arguments: Any) -> str:
+            try:
+                return repr(call(*arguments))
+            except (ValueError, TypeError, trireme.Error) as error:
+                return f"{type(error).__name__} {error}"
+
+        def changed(value: Any) -> Any:
+            if dice.random() < 0.1:
+                return dice.choice(odd)
+            if not isinstance(value, dict):
+                return value
+            parts = {name: changed(part) for name, part in value.items() if dice.random() < 0.95}
+            return dice.choices([parts, list(parts.values()), parts | {"stray": 1}], [8, 1, 1])[0]
+
+        usual = {"id": 7, "flat": {"low": -5, "high": 255, "flag": True}, "pair": (1, 2), "ratio": 0.5, "text": "é", "bytes": b"\0\1",
+                 "items": [{"low": 1, "high": 2, "flag": False}] * 2, "maybe": 3}
+        values = [(Role.COMMAND, {"add": {"key": "a", "amount": 1, "note": None}}), (Role.COMMAND, {"add": Add("a", 1, "note")}), (Role.QUERY, "a"),
+                  (Role.COMMAND, "nothing"), (Role.COMMAND, {"store": usual}), (Role.REPLY, {"total": 5}), (Role.ANSWER, -1),
+                  (Role.EVENT, {"key": "a", "total": 1, "note": "n"})]
+        with mock.patch.object(schema, "encode_by_json", None), mock.patch.object(schema, "decode_by_json", None):
+            self.assertEqual(schema.decode(Role.COMMAND, schema.encode(Role.COMMAND, {"store": usual})), {"store": usual})
+        for role, value in values * 200:
+            other, data = changed(value), bytearray(schema.encode(role, value))
+            self.assertEqual(outcome(schema.encode, role, other), outcome(schema.encode_by_json, role, other), other)
+            cut = bytes(data[:dice.choice([len(data), dice.randrange(len(data))])] + dice.choice([b"", b"", b"\0"]))
+            self.assertEqual(outcome(schema.decode, role, cut), outcome(schema.decode_by_json, role, cut), cut)
 
     def test_a_value_that_does_not_fit_is_not_sent(self) -> None:
         for field, value in [("small", 128), ("bytes", "cafe"), ("text", b"cafe"), ("flag", 1), ("large", 1.0), ("text", "\ud800")]:

@@ -11,7 +11,7 @@ from ._driver import Driver
 from ._errors import Code, Error
 from ._library import check_process
 from ._positions import CommandPosition
-from ._requests import Bytes, Deadline, Key, Request, one
+from ._requests import Bytes, Deadline, Key, Request
 from ._schema import Schema
 from ._settings import Settings, seconds
 from ._streams import BUFFER_BYTES, Beginning, Stream
@@ -120,7 +120,7 @@ class AsyncClient:
 
     async def submit(self, command: Bytes, *, key: Key | None = None, deadline: Deadline = None, timeout: float | None = None) -> Reply:
         """Executes a command once. It is not executed after `deadline`. `timeout` only ends the waiting."""
-        return (await self._wait(Request.of_commands([command], one(key), deadline, timeout))).reply()
+        return (await self._wait(Request.of_command(command, key, deadline, timeout))).reply()
 
     async def submit_many(
         self, commands: Iterable[Bytes], *, keys: Iterable[Key] | None = None, deadline: Deadline = None, timeout: float | None = None

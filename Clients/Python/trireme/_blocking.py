@@ -1,6 +1,10 @@
-"""The client for blocking code. A thread of its own runs the driver, and callers wait on queues that Ctrl-C interrupts."""
+"""The client for blocking code. A thread of its own runs the driver, and callers wait on queues that Ctrl-C interrupts.
+
+While the driver has nothing to do, a caller makes a lone request itself (`Loan`).
+"""
 from __future__ import annotations
 
+import contextlib
 import math
 import os
 import queue
@@ -13,8 +17,9 @@ from collections.abc import Callable, Iterable
 from ._driver import Driver, closed
 from ._errors import Code, Error
 from ._library import check_process
+from ._loan import IS_SAFE, Loan
 from ._positions import CommandPosition
-from ._requests import Bytes, Deadline, Key, Request, one
+from ._requests import Bytes, Deadline, Key, Request
 from ._schema import Schema
 from ._settings import Settings, seconds
 from ._streams import BUFFER_BYTES, Beginning, Stream
@@ -33,6 +38,8 @@ class _Worker:
         self.driver = Driver(settings, schema.pointer if schema else None)
         self.process = os.getpid()
         self.connected: queue.SimpleQueue[Error | None] = queue.SimpleQueue()
+        self.loan: Loan | None = None
+        self._bell: queue.SimpleQueue[None] = queue.SimpleQueue()
         self._close_by = math.inf
         self._has_ended = False
         self._maker = threading.get_native_id()
@@ -42,11 +49,15 @@ class _Worker:
 
     def post(self, work: Callable[[], object]) -> None:
         check_process(self.process)
+        if loan := self.loan:
+            loan.end_if_own()
         self.driver.inbox.append(work)
         if self._has_ended:
             self.driver.run_inbox()
         else:
             self.driver.handle.wake()
+            if self.loan:
+                self._bell.put(None)
 
     def close(self, timeout: float) -> None:
         if os.getpid() != self.process:
@@ -65,7 +76,8 @@ class _Worker:
             has_more = True
             if self._connect():
                 while self._close_by == math.inf or (time.monotonic() < self._close_by and not self.driver.is_idle):
-                    has_more = self.driver.step(self._wait_ms(has_more))
+                    was_lent = IS_SAFE and not self._selector and self.driver.is_free and self._lend()
+                    has_more = self.driver.step(0 if was_lent else self._wait_ms(has_more))
         finally:
             try:
                 if self._selector:
@@ -76,6 +88,17 @@ class _Worker:
                 self._has_ended = True
                 self.driver.run_inbox()
                 self.connected.put(closed())
+
+    def _lend(self) -> bool:
+        """Leaves the client to the callers for a tick, or until there is work."""
+        self.loan = loan = Loan(self.driver, lambda: self._bell.put(None))
+        is_due = bool(self.driver.inbox)
+        while not (is_due and loan.reclaim()):
+            with contextlib.suppress(queue.Empty):
+                self._bell.get(timeout=_TICK_MS / 1000)
+            is_due = True
+        self.loan = None
+        return True
 
     def _wait_ms(self, has_more: bool) -> int:
         """How long the next call may wait in the library. A green thread waits here instead."""
@@ -114,7 +137,7 @@ class Client:
 
     def submit(self, command: Bytes, *, key: Key | None = None, deadline: Deadline = None, timeout: float | None = None) -> Reply:
         """Executes a command once. It is not executed after `deadline`. `timeout` only ends the waiting."""
-        return self._wait(Request.of_commands([command], one(key), deadline, timeout)).reply()
+        return self._wait(Request.of_command(command, key, deadline, timeout)).reply()
 
     def submit_many(
         self, commands: Iterable[Bytes], *, keys: Iterable[Key] | None = None, deadline: Deadline = None, timeout: float | None = None
@@ -147,11 +170,16 @@ class Client:
         if not request.payloads:
             return request
         worker = self._worker
+        check_process(worker.process)
+        end = None if request.timeout is None else time.monotonic() + request.timeout
         done: queue.SimpleQueue[None] = queue.SimpleQueue()
         request.notify = lambda: done.put(None)
         try:
-            worker.post(lambda: worker.driver.add_request(request))
-            done.get(timeout=request.timeout)
+            is_answered = loan.call(request) if len(request.payloads) == 1 and (loan := worker.loan) else None
+            if is_answered is None:
+                worker.post(lambda: worker.driver.add_request(request))
+            if not is_answered:
+                done.get(timeout=None if end is None else max(0, end - time.monotonic()))
         except queue.Empty:
             # Only the driver knows what it has sent.
             worker.post(lambda: request.give_up(f"the timeout of {request.timeout:g} s ended"))

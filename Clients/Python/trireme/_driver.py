@@ -13,8 +13,8 @@ from collections.abc import Callable
 from . import _library
 from ._cursors import add_cursors
 from ._errors import Code, Error, OutcomeUnknown, Refused, Trimmed
-from ._handle import POLL_CAPACITY, Handle
-from ._library import COMMAND, QUERY
+from ._handle import POLL_CAPACITY, Completion, Handle
+from ._library import COMMAND, MEMORY, QUERY
 from ._positions import NO_POSITION, feed_position
 from ._requests import Request
 from ._settings import Settings, checked
@@ -59,6 +59,19 @@ class Driver:
     def is_idle(self) -> bool:
         """Whether every request has its outcome."""
         return not self.inbox and not self._backlog and not any(request.missing for request in self._requests.values())
+
+    @property
+    def is_free(self) -> bool:
+        """Whether no completion can come, and the next request depends on none before it."""
+        return not (self.inbox or self._backlog or self._requests or self._streams or self._subscribed or self._unseen_end or self._is_closing)
+
+    def adopt(self, request: Request, completions: list[Completion]) -> None:
+        """Takes over a lone request that its caller has sent, with what that caller has polled."""
+        if request.read:
+            request.abandon = self.handle.abandon_read
+        request.unsent, self._requests[request.number], self._tags_out[request.number] = 1, request, 1
+        self._room -= 1
+        self._take(completions)
 
     def add_request(self, request: Request) -> None:
         if self._is_closing:
@@ -155,6 +168,8 @@ class Driver:
             if room <= 0 or room_bytes <= 0 or (batch and request.kind != batch[0][0].kind):
                 break
             end, last = request.unsent, min(len(request.payloads), request.unsent + room)
+            if (size := sum(map(len, request.payloads[end:last]))) < room_bytes:
+                end, room_bytes = last, room_bytes - size
             while end < last and room_bytes > 0:
                 room_bytes -= len(request.payloads[end])
                 end += 1
@@ -168,10 +183,14 @@ class Driver:
         batch = self._next_batch(now)
         refusal = None
         if batch:
-            data = b"".join([payload for request, end in batch for payload in request.payloads[request.unsent:end]])
-            keys = [key for request, end in batch for key in request.keys[request.unsent:end]]
+            payloads = [payload for request, end in batch for payload in request.payloads[request.unsent:end]]
+            data, (first, _) = b"".join(payloads), batch[0]
             self._passing = batch
-            taken, refusal = self.handle.send(self._structs(batch, data, now), bool(batch[0][0].read), keys, batch[0][0].shard)
+            if len(batch) == 1 and not first.read and not self.by_key and not first.keys and data and len(set(map(len, payloads))) == 1:
+                taken, refusal = self.handle.send_packed(self.structs([(first, first.unsent + 1)], data, now)[0], len(payloads))
+            else:
+                keys = [key for request, end in batch for key in request.keys[request.unsent:end]]
+                taken, refusal = self.handle.send(self.structs(batch, data, now), bool(first.read), keys, first.shard)
             self._room -= taken
             for request, end in batch:
                 count = min(taken, end - request.unsent)
@@ -190,7 +209,7 @@ class Driver:
             self._backlog.popleft()
         return bool(batch) and not (refusal and refusal.code == Code.OVERLOADED)
 
-    def _structs(self, batch: list[tuple[Request, int]], data: bytes, now: float) -> list[bytes]:
+    def structs(self, batch: list[tuple[Request, int]], data: bytes, now: float) -> list[bytes]:
         """A trireme_command or a trireme_query for each payload. They point into `data`."""
         structs: list[bytes] = []
         address = _library.address_of(data)
@@ -209,19 +228,19 @@ class Driver:
         return structs
 
     def _receive(self, timeout_ms: int) -> int:
-        count, completions = self.handle.poll(timeout_ms)
+        return self._take(self.handle.poll(timeout_ms))
+
+    def _take(self, completions: list[Completion]) -> int:
+        if len(completions) > 1 and self._take_row(completions):
+            return len(completions)
         # By tag: a subscription's entries, and how it has ended.
         news: dict[int, list[Entry]] = {}
         endings: dict[int, Error] = {}
         is_end_seen = False
         for kind, tag, address, length, position, code, version, time_us, session in completions:
-            value = ctypes.string_at(address, length)
-            number = tag >> 32
-            if request := self._requests.get(number):
-                self._room += 1
-                self._tags_out[number] -= 1
-                if not self._tags_out[number]:
-                    del self._requests[number], self._tags_out[number]
+            value = MEMORY[address:address + length]
+            if request := self._requests.get(tag >> 32):
+                self._count_back(request, 1)
                 if kind == _library.REFUSED and code in _REFUSES_ALL and not request.read:
                     refusal = Refused(Code(code), value.decode(errors="replace"))
                     is_waited_for = bool(request.missing) and request.is_wanted()
@@ -239,7 +258,29 @@ class Driver:
                     endings[tag] = closed() if kind == _library.REPLY else _error(kind, code, value, position)
         for tag, entries in news.items():
             self._deliver(tag, entries, endings.get(tag))
-        return count
+        return len(completions)
+
+    def _take_row(self, completions: list[Completion]) -> bool:
+        """Takes them at once if they are replies to neighbouring commands of one request."""
+        first, count = completions[0][1], len(completions)
+        request = self._requests.get(first >> 32)
+        if not request or completions[-1][1] != first + count - 1 or request.missing < count:
+            return False
+        kind_of_reply = _library.REPLY
+        replies = [Reply(MEMORY[address:address + length], position)
+                   for wanted, (kind, tag, address, length, position, _, _, _, _) in enumerate(completions, first)
+                   if kind == kind_of_reply and tag == wanted]
+        if len(replies) < count:
+            return False
+        self._count_back(request, count)
+        request.settle_row(first & _HALF, replies)
+        return True
+
+    def _count_back(self, request: Request, count: int) -> None:
+        self._room += count
+        self._tags_out[request.number] -= count
+        if not self._tags_out[request.number]:
+            del self._requests[request.number], self._tags_out[request.number]
 
     def _refuse_backlog(self, refusal: Refused) -> bool:
         """Refuses the commands that have not been sent, and returns whether somebody waited for one. Reads keep no order, so they stay."""

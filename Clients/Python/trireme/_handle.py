@@ -2,10 +2,11 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import ctypes
 import math
 import os
-from collections.abc import Iterator
+from collections.abc import Sequence
 from typing import cast
 
 from . import _library
@@ -73,14 +74,21 @@ class Handle:
         self._c = _library.load()
         self._error = CError(size=ctypes.sizeof(CError))
         self._error_pointer = ctypes.byref(self._error)
-        self._count = ctypes.c_size_t()
+        self.taken, self.polled = ctypes.c_size_t(), ctypes.c_size_t()
         self._completions = ctypes.create_string_buffer(COMPLETION.size * POLL_CAPACITY)
         ctypes.c_uint32.from_buffer(self._completions).value = COMPLETION.size
+        self._polled_bytes = memoryview(self._completions)
         # No lock keeps `wake` and `free` apart, since a signal handler may close the client within a `wake`. The last of them frees.
         self._wakers: list[None] = []
         self._to_free: list[ctypes.c_void_p] = []
-        self._client = ctypes.c_void_p()
-        self._check(self._c.trireme_connect(ctypes.byref(options), 0, ctypes.byref(self._client), self._error_pointer))
+        self.client = ctypes.c_void_p()
+        self._check(self._c.trireme_connect(ctypes.byref(options), 0, ctypes.byref(self.client), self._error_pointer))
+
+    def lent(self) -> Handle:
+        """The same client with counts of its own. The library refuses its calls once `client.value` is None."""
+        other = copy.copy(self)
+        other.client, other.taken, other.polled = ctypes.c_void_p(self.client.value), ctypes.c_size_t(), ctypes.c_size_t()
+        return other
 
     def _message(self) -> str:
         return str(self._error.message, errors="replace")
@@ -94,16 +102,16 @@ class Handle:
 
     def why_unconnected(self, timeout_ms: int) -> Refused | None:
         """None once a replica has accepted the client. The code is UNAVAILABLE while the client still tries."""
-        refusal = self._refusal(self._c.trireme_wait_connected(self._client, timeout_ms, self._error_pointer))
+        refusal = self._refusal(self._c.trireme_wait_connected(self.client, timeout_ms, self._error_pointer))
         # The library names this call's wait, which is only a part of the caller's.
         return refusal and Refused(refusal.code, refusal.message.replace(f"within {timeout_ms} ms", f"within {self.connect_timeout:g} s", 1))
 
     def descriptor(self) -> int:
         descriptor = ctypes.c_int()
-        self._check(self._c.trireme_descriptor(self._client, ctypes.byref(descriptor), self._error_pointer))
+        self._check(self._c.trireme_descriptor(self.client, ctypes.byref(descriptor), self._error_pointer))
         return descriptor.value
 
-    def send(self, structs: list[bytes], are_reads: bool, keys: list[bytes], shard: int | None) -> tuple[int, Refused | None]:
+    def send(self, structs: list[bytes], are_reads: bool, keys: Sequence[bytes], shard: int | None) -> tuple[int, Refused | None]:
         """Returns how many commands or queries the library has taken, and why it has not taken the next one."""
         call = self._c.trireme_read if are_reads else self._c.trireme_submit
         arguments: list[bytes | int] = [b"".join(structs)]
@@ -113,44 +121,53 @@ class Handle:
         elif keys:
             call = self._c.trireme_read_by_key if are_reads else self._c.trireme_submit_by_key
             arguments.append(b"".join([_library.BYTES.pack(_library.address_of(key), len(key)) for key in keys]))
-        self._count.value = 0
-        code = call(self._client, *arguments, len(structs), ctypes.byref(self._count), self._error_pointer)
-        return self._count.value, self._refusal(code)
+        self.taken.value = 0
+        code = call(self.client, *arguments, len(structs), ctypes.byref(self.taken), self._error_pointer)
+        return self.taken.value, self._refusal(code)
+
+    def send_packed(self, first: bytes, count: int) -> tuple[int, Refused | None]:
+        """The same for commands of one length that follow each other, and whose tags count up."""
+        self.taken.value = 0
+        code = self._c.trireme_submit_packed(self.client, first, count, ctypes.byref(self.taken), self._error_pointer)
+        return self.taken.value, self._refusal(code)
 
     def cursor(self, tag: int) -> str:
-        return _library.filled(self._c.trireme_get_cursor, self._client, tag).decode()
+        return _library.filled(self._c.trireme_get_cursor, self.client, tag).decode()
 
     def subscribe(self, subscription: bytes) -> Refused | None:
-        return self._refusal(self._c.trireme_subscribe(self._client, subscription, self._error_pointer))
+        return self._refusal(self._c.trireme_subscribe(self.client, subscription, self._error_pointer))
 
     def abandon_read(self, tag: int) -> None:
-        self._c.trireme_abandon_read(self._client, tag, None)
+        self._c.trireme_abandon_read(self.client, tag, None)
 
     def unsubscribe(self, tag: int) -> None:
         # It fails only for a subscription that has ended already.
-        self._c.trireme_unsubscribe(self._client, tag, None)
+        self._c.trireme_unsubscribe(self.client, tag, None)
 
-    def poll(self, timeout_ms: int) -> tuple[int, Iterator[Completion]]:
-        """The count and the completions. Their addresses are valid until the next poll."""
+    def poll(self, timeout_ms: int) -> list[Completion]:
+        """Their addresses are valid until the next poll."""
         self._check(
-            self._c.trireme_poll(self._client, self._completions, POLL_CAPACITY, timeout_ms, ctypes.byref(self._count), self._error_pointer))
-        count = self._count.value
-        return count, cast(Iterator[Completion], COMPLETION.iter_unpack(memoryview(self._completions)[:count * COMPLETION.size]))
+            self._c.trireme_poll(self.client, self._completions, POLL_CAPACITY, timeout_ms, ctypes.byref(self.polled), self._error_pointer))
+        return self.completions()
+
+    def completions(self) -> list[Completion]:
+        """Those of the last poll."""
+        return cast("list[Completion]", [*COMPLETION.iter_unpack(self._polled_bytes[:self.polled.value * COMPLETION.size])])
 
     def wake(self) -> None:
         self._wakers.append(None)
         try:
-            if client := self._client:
+            if client := self.client:
                 self._c.trireme_wake(client, None)
         finally:
             self._wakers.pop()
             self._free_if_unused()
 
     def close(self, timeout: float) -> None:
-        self._check(self._c.trireme_close(self._client, math.ceil(timeout * 1000), self._error_pointer))
+        self._check(self._c.trireme_close(self.client, math.ceil(timeout * 1000), self._error_pointer))
 
     def free(self) -> None:
-        client, self._client = self._client, ctypes.c_void_p()
+        client, self.client = self.client, ctypes.c_void_p()
         self._to_free.append(client)
         self._free_if_unused()
 

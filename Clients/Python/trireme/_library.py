@@ -8,6 +8,7 @@ import struct
 import sys
 from collections.abc import Callable
 from ctypes import c_char_p, c_int32, c_size_t, c_uint32, c_uint64, c_void_p
+from typing import Any
 
 from ._errors import Code, Error
 
@@ -31,6 +32,9 @@ BYTES = struct.Struct("=QQ")
 # trireme_completion: kind, tag, data, length, position, code, version, time_us, session.
 COMPLETION = struct.Struct("=4xIQQQ32siIQQ")
 
+# A slice of it copies the bytes at those addresses, in a tenth of the time that `ctypes.string_at` takes.
+MEMORY: Any = (ctypes.c_char * (sys.maxsize // 2)).from_address(0)
+
 
 class CError(ctypes.Structure):
     _fields_ = [("size", c_uint32), ("code", c_int32), ("message", ctypes.c_char * 1016)]
@@ -50,6 +54,7 @@ _ARGUMENTS: dict[str, list[type]] = {
     "trireme_wait_connected": [c_void_p, c_int32],
     "trireme_close": [c_void_p, c_int32],
     "trireme_submit": [c_void_p, c_char_p, c_size_t, c_void_p],
+    "trireme_submit_packed": [c_void_p, c_char_p, c_size_t, c_void_p],
     "trireme_read": [c_void_p, c_char_p, c_size_t, c_void_p],
     "trireme_submit_by_key": [c_void_p, c_char_p, c_char_p, c_size_t, c_void_p],
     "trireme_read_by_key": [c_void_p, c_char_p, c_char_p, c_size_t, c_void_p],

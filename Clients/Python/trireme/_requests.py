@@ -3,7 +3,7 @@ from __future__ import annotations
 
 import datetime
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import cast
 
 from . import _library
@@ -46,36 +46,53 @@ def one(key: Key | None) -> list[Key] | None:
 
 
 class Request:
+    """Most requests keep these defaults, and setting them would take as long as the rest of making one."""
+
+    # Empty, or one for each payload.
+    keys: Sequence[bytes] = ()
+    waits_for_locks = False
+    timeout: float | None = None
+    # The upper half of its tags. The lower half is a payload's index.
+    number = 0
+    has_failed = False
+    notify: Callable[[], object] = staticmethod(lambda: None)
+    # A cancelled task learns of it only when it runs again, and the driver may come first.
+    is_wanted: Callable[[], bool] = staticmethod(lambda: True)
+    # Takes the tag of a read that was sent and is given up.
+    abandon: Callable[[int], None] = staticmethod(lambda _: None)
+    # Of commands: a deadline by time.monotonic(), or one in agreed time.
+    expiry: float | None = None
+    deadline_us = 0
+    # Of a read: its strength and position.
+    read: tuple[int, bytes] | None = None
+    # Of a read of one shard's share.
+    shard: int | None = None
+
     def __init__(self, payloads: list[bytes], keys: Iterable[Key] | None, timeout: float | None) -> None:
         self.payloads = payloads
-        if isinstance(keys, (str, bytes, bytearray, memoryview)):
-            raise TypeError(f"the keys are one {type(keys).__name__}; pass a list with a key for each command")
-        # Empty, or one for each payload.
-        self.keys = [] if keys is None else [_key(key) for key in keys]
-        if keys is not None and len(self.keys) != len(payloads):
-            raise ValueError(f"there are {len(self.keys)} keys for {len(payloads)} commands; each command needs one")
-        # Later commands may pass one that waits, and those of one call and one key must keep their order.
-        self.waits_for_locks = 0 < len(self.keys) == len({_lock(key) if b"{" in key else key for key in self.keys})
-        self.timeout = None if timeout is None else seconds("timeout", timeout)
+        if keys is not None:
+            self._take_keys(keys)
+        if timeout is not None:
+            self.timeout = seconds("timeout", timeout)
         self.outcomes: list[Reply | Error | None] = [None] * len(payloads)
         self.missing = len(payloads)
         # The payloads from this index on have not been passed to the library.
         self.unsent = 0
-        # The upper half of its tags. The lower half is a payload's index.
-        self.number = 0
-        self.has_failed = False
-        self.notify: Callable[[], object] = lambda: None
-        # A cancelled task learns of it only when it runs again, and the driver may come first.
-        self.is_wanted: Callable[[], bool] = lambda: True
-        # Takes the tag of a read that was sent and is given up.
-        self.abandon: Callable[[int], None] = lambda _: None
-        # Of commands: a deadline by time.monotonic(), or one in agreed time.
-        self.expiry: float | None = None
-        self.deadline_us = 0
-        # Of a read: its strength and position.
-        self.read: tuple[int, bytes] | None = None
-        # Of a read of one shard's share.
-        self.shard: int | None = None
+
+    def _take_keys(self, keys: Iterable[Key]) -> None:
+        if isinstance(keys, (str, bytes, bytearray, memoryview)):
+            raise TypeError(f"the keys are one {type(keys).__name__}; pass a list with a key for each command")
+        self.keys = [_key(key) for key in keys]
+        if len(self.keys) != len(self.payloads):
+            raise ValueError(f"there are {len(self.keys)} keys for {len(self.payloads)} commands; each command needs one")
+        # Later commands may pass one that waits, and those of one call and one key must keep their order.
+        self.waits_for_locks = 0 < len(self.keys) == len({_lock(key) if b"{" in key else key for key in self.keys})
+
+    @classmethod
+    def of_command(cls, command: Bytes, key: Key | None, deadline: Deadline, timeout: float | None) -> Request:
+        if type(command) is bytes and key is None and deadline is None:
+            return cls([command], None, timeout)
+        return cls.of_commands([command], one(key), deadline, timeout)
 
     @classmethod
     def of_commands(cls, commands: Iterable[Bytes], keys: Iterable[Key] | None, deadline: Deadline, timeout: float | None) -> Request:
@@ -122,6 +139,12 @@ class Request:
         if not self.missing:
             self.notify()
 
+    def settle_row(self, first: int, replies: list[Reply]) -> None:
+        self.outcomes[first:first + len(replies)] = replies
+        self.missing -= len(replies)
+        if not self.missing:
+            self.notify()
+
     def refuse_unsent(self, error: Refused) -> None:
         first, self.unsent = self.unsent, len(self.payloads)
         for index in range(first, self.unsent):
@@ -141,9 +164,9 @@ class Request:
 
     def reply(self) -> Reply:
         outcome = self.outcomes[0]
-        if isinstance(outcome, Error):
-            raise outcome
-        return cast(Reply, outcome)
+        if type(outcome) is Reply:
+            return outcome
+        raise cast(Error, outcome)
 
     def replies(self) -> list[Reply]:
         if not self.has_failed:

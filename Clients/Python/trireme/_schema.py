@@ -1,4 +1,4 @@
-"""A typed service's schema. The library translates between its bytes and JSON, and this file between JSON and Python's values."""
+"""A typed service's schema. Where its codecs give up, the library translates between bytes and JSON, and this file between JSON and Python's values."""
 from __future__ import annotations
 
 import ctypes
@@ -10,10 +10,11 @@ import json
 import math
 import uuid
 import weakref
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from . import _library
+from ._codec import UNUSUAL, Compiler
 from ._errors import Code, Error
 from ._handle import options_of
 from ._settings import Settings, seconds
@@ -90,12 +91,31 @@ class Schema:
         timeout_ms = min(math.ceil(timeout * 1000), 2**31 - 1)
         _library.check(self._c.trireme_fetch_schema, ctypes.byref(options), timeout_ms, ctypes.byref(self.pointer))
         weakref.finalize(self, self._c.trireme_schema_free, self.pointer).atexit = False
+        described = self.describe()
+        compiler = Compiler(described["types"])
+        self._encoders = [compiler.encoder(described[role.name.lower()]) for role in Role]
+        self._decoders = [compiler.decoder(described[role.name.lower()]) for role in Role]
 
     def describe(self) -> Any:
         return json.loads(_library.filled(self._c.trireme_get_schema, self.pointer))
 
     def encode(self, role: Role, value: Any) -> bytes:
         """Raises ValueError, with the field that does not fit."""
+        try:
+            return self._encoders[role](value) or b"\0"
+        except UNUSUAL:
+            pass
+        return self.encode_by_json(role, value)
+
+    def encode_all(self, role: Role, values: Iterable[Any]) -> list[bytes]:
+        values, encoder = list(values), self._encoders[role]
+        try:
+            return [encoder(value) or b"\0" for value in values]
+        except UNUSUAL:
+            pass
+        return [self.encode(role, value) for value in values]
+
+    def encode_by_json(self, role: Role, value: Any) -> bytes:
         text = json.dumps(_to_json(value)).encode()
         try:
             return _library.filled(self._c.trireme_encode, self.pointer, role, _library.TAGGED, text, capacity=len(text) + 64)
@@ -104,6 +124,20 @@ class Schema:
 
     def decode(self, role: Role, data: bytes) -> Any:
         """Raises Error, with the code UNSUPPORTED_VERSION for a case that this schema lacks."""
+        try:
+            return self._decoders[role](data)
+        except UNUSUAL:
+            pass
+        return self.decode_by_json(role, data)
+
+    def decode_all(self, role: Role, values: list[bytes]) -> list[Any]:
+        try:
+            return [*map(self._decoders[role], values)]
+        except UNUSUAL:
+            pass
+        return [self.decode(role, data) for data in values]
+
+    def decode_by_json(self, role: Role, data: bytes) -> Any:
         value = _library.BYTES.pack(_library.address_of(data), len(data))
         text = _library.filled(self._c.trireme_decode, self.pointer, role, _library.TAGGED, value, capacity=4 * len(data) + 256)
         return json.loads(text, object_hook=self._hook)

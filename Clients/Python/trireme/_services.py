@@ -22,7 +22,7 @@ _ROLES = {Feed.EVENTS: Role.EVENT, Feed.COMMANDS: Role.COMMAND}
 def _encoded(schema: Schema, commands: Iterable[Any]) -> list[bytes]:
     if isinstance(commands, (str, bytes, dict)):
         raise TypeError(f"the commands are one {type(commands).__name__}; pass a list, or call submit")
-    return [schema.encode(Role.COMMAND, command) for command in commands]
+    return schema.encode_all(Role.COMMAND, commands)
 
 
 class Service:
@@ -39,24 +39,27 @@ class Service:
 
     def submit(self, command: Any, *, key: Key | None = None, deadline: Deadline = None, timeout: float | None = None) -> TypedReply:
         data = self._decoder.schema.encode(Role.COMMAND, command)
-        return only(self._decode(Role.REPLY, [self.raw.submit(data, key=key, deadline=deadline, timeout=timeout)]))
+        raw = self.raw.submit(data, key=key, deadline=deadline, timeout=timeout)
+        return self._decoder.reply(Role.REPLY, raw) or only(self._decode(Role.REPLY, [raw]))
 
     def submit_many(
         self, commands: Iterable[Any], *, keys: Iterable[Key] | None = None, deadline: Deadline = None, timeout: float | None = None
     ) -> list[TypedReply]:
-        raw: Sequence[Reply | Error]
         try:
             raw = self.raw.submit_many(_encoded(self._decoder.schema, commands), keys=keys, deadline=deadline, timeout=timeout)
         except BatchError as error:
-            raw = error.outcomes
-        return all_of(self._decode(Role.REPLY, raw))
+            outcomes = error.outcomes
+        else:
+            return self._decoder.replies(raw) or all_of(self._decode(Role.REPLY, raw))
+        return all_of(self._decode(Role.REPLY, outcomes))
 
     def query(
         self, query: Any, strength: Strength | CommandPosition = Strength.LINEARIZABLE, *, key: Key | None = None,
         shard: int | None = None, timeout: float | None = None
     ) -> TypedReply:
         data = self._decoder.schema.encode(Role.QUERY, query)
-        return only(self._decode(Role.ANSWER, [self.raw.read(data, strength, key=key, shard=shard, timeout=timeout)]))
+        raw = self.raw.read(data, strength, key=key, shard=shard, timeout=timeout)
+        return self._decoder.reply(Role.ANSWER, raw) or only(self._decode(Role.ANSWER, [raw]))
 
     def subscribe(self, start: Beginning, *, feed: Feed = Feed.EVENTS, buffer_bytes: int = BUFFER_BYTES) -> TypedSubscription:
         return TypedSubscription(self.raw.subscribe(start, feed=feed, buffer_bytes=buffer_bytes), self._decoder, _ROLES[feed])
@@ -139,25 +142,29 @@ class AsyncService:
         return self._connected()[1].schema.describe()
 
     async def submit(self, command: Any, *, key: Key | None = None, deadline: Deadline = None, timeout: float | None = None) -> TypedReply:
-        data = self._connected()[1].schema.encode(Role.COMMAND, command)
-        return only(await self._decode(Role.REPLY, [await self.raw.submit(data, key=key, deadline=deadline, timeout=timeout)]))
+        client, decoder = self._connected()
+        raw = await client.submit(decoder.schema.encode(Role.COMMAND, command), key=key, deadline=deadline, timeout=timeout)
+        return decoder.reply(Role.REPLY, raw) or only(await self._decode(Role.REPLY, [raw]))
 
     async def submit_many(
         self, commands: Iterable[Any], *, keys: Iterable[Key] | None = None, deadline: Deadline = None, timeout: float | None = None
     ) -> list[TypedReply]:
-        raw: Sequence[Reply | Error]
+        client, decoder = self._connected()
         try:
-            raw = await self.raw.submit_many(_encoded(self._connected()[1].schema, commands), keys=keys, deadline=deadline, timeout=timeout)
+            raw = await client.submit_many(_encoded(decoder.schema, commands), keys=keys, deadline=deadline, timeout=timeout)
         except BatchError as error:
-            raw = error.outcomes
-        return all_of(await self._decode(Role.REPLY, raw))
+            outcomes = error.outcomes
+        else:
+            return decoder.replies(raw) or all_of(await self._decode(Role.REPLY, raw))
+        return all_of(await self._decode(Role.REPLY, outcomes))
 
     async def query(
         self, query: Any, strength: Strength | CommandPosition = Strength.LINEARIZABLE, *, key: Key | None = None,
         shard: int | None = None, timeout: float | None = None
     ) -> TypedReply:
-        data = self._connected()[1].schema.encode(Role.QUERY, query)
-        return only(await self._decode(Role.ANSWER, [await self.raw.read(data, strength, key=key, shard=shard, timeout=timeout)]))
+        client, decoder = self._connected()
+        raw = await client.read(decoder.schema.encode(Role.QUERY, query), strength, key=key, shard=shard, timeout=timeout)
+        return decoder.reply(Role.ANSWER, raw) or only(await self._decode(Role.ANSWER, [raw]))
 
     def subscribe(self, start: Beginning, *, feed: Feed = Feed.EVENTS, buffer_bytes: int = BUFFER_BYTES) -> AsyncTypedSubscription:
         return AsyncTypedSubscription(self.raw.subscribe(start, feed=feed, buffer_bytes=buffer_bytes), self._connected()[1], _ROLES[feed])

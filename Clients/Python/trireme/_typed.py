@@ -95,6 +95,20 @@ class Decoder:
         except Error:
             pass  # The value's own error says more: whether its command was executed.
 
+    def reply(self, role: Role, raw: Reply) -> TypedReply | None:
+        """None where it does not decode. `outcomes` says why."""
+        try:
+            return TypedReply(self.schema.decode(role, raw.value), raw)
+        except Error:
+            return None
+
+    def replies(self, raw: list[Reply]) -> list[TypedReply] | None:
+        """None where one does not decode. `outcomes` says why."""
+        try:
+            return [*map(TypedReply, self.schema.decode_all(Role.REPLY, [reply.value for reply in raw]), raw)]
+        except Error:
+            return None
+
     def outcomes(self, role: Role, raw: Sequence[Reply | Error]) -> list[TypedReply | Error]:
         return [outcome if isinstance(outcome, Error) else self._reply(role, outcome) for outcome in raw]
 
