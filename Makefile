@@ -14,7 +14,7 @@ TYPED_PYTHON += Tests/EndToEnd/pipeline.py Tests/EndToEnd/pipeline-in-parts.py T
 TYPED_PYTHON += Examples/Consortium/demo.py Tools/unicode-tables.py Tests/links-in-docs.py Tests/capabilities.py Tests/layers.py Tests/formats.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
 TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py topology.py run namespaces.py follow.py pauses.py moves.py large_moves.py switched.py conditions.py troubles.py) Tests/EndToEnd/switch.py Tests/Chaos/shards.py Tests/Chaos/transfers.py
 TYPED_PYTHON += $(wildcard Benchmarks/peers/*.py Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py Tests/Proof/*.py Packaging/*.py)
-TYPED_PYTHON += Benchmarks/compare/restart Benchmarks/network/overload.py Benchmarks/rocksdb/large.py Tests/Mutants/compiles.py $(wildcard Tests/Compatibility/*.py)
+TYPED_PYTHON += Benchmarks/compare/restart $(addprefix Benchmarks/interfaces/,costs calls.py store) Benchmarks/network/overload.py Benchmarks/rocksdb/large.py Tests/Mutants/compiles.py $(wildcard Tests/Compatibility/*.py)
 SHELL_SCRIPTS = $$(Tests/files -z | xargs -0 grep -lsE '^\#!.*bash') $$(Tests/files '*.sh')
 # Suites whose code runs in several threads.
 THREADED := TriremeTests\.|TriremeAdminTests|Byzantine(Replica|Founding)Tests|RespPortTests|LocalServerTests|TriremeTransportTests|TriremeBenchTests|RingDeviceTests
@@ -185,7 +185,7 @@ lint: test-setup
 	swift format lint --strict --parallel --recursive Package.swift Sources Tools $(filter-out Tests/Compatibility/,$(wildcard Tests/*/)) Examples Benchmarks
 	Tests/lint-rust
 	clang++ -std=c++20 -fsyntax-only -Wall -Wextra -Wconversion -Wshadow -Wpedantic -Werror -I Sources/Bindings/CTriremeAPI/include -I Clients/Cpp \
-	  Examples/Cpp/*.cpp Examples/OrderBook/Cpp/*.cpp $(filter-out %/warnings.cpp,$(wildcard Tests/Cpp/*.cpp)) Benchmarks/c/*.cpp \
+	  Examples/Cpp/*.cpp Examples/OrderBook/Cpp/*.cpp $(filter-out %/warnings.cpp,$(wildcard Tests/Cpp/*.cpp)) Benchmarks/c/*.cpp Benchmarks/interfaces/*.cpp \
 	  -I Examples/RocksDB Examples/RocksDB/*.cpp Benchmarks/rocksdb/*.cpp
 	Tests/core-view.py
 	Tests/layers.py
@@ -195,7 +195,7 @@ lint: test-setup
 	! grep -nE '\| *grep -[A-Za-z]*q' $(SHELL_SCRIPTS)
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
 	  -I Sources/Engine/CTrireme/include -I Sources/Engine/CTrireme -I Sources/Base/CTriremeClock/include \
-	  Sources/Engine/CTrireme Sources/Base/CTriremeClock Tests/CTriremeTests
+	  Sources/Engine/CTrireme Sources/Base/CTriremeClock Sources/Base/CTriremeThread Tests/CTriremeTests
 	cppcheck --quiet --error-exitcode=1 --enable=warning,portability,performance --inline-suppr \
 	  -I Sources/Bindings/CTriremeAPI/include Sources/Bindings Examples/C Tests/CInterface Benchmarks/c Tools/*.c \
 	  Sources/Remote/CTriremeSockets Sources/Security/CTriremeCrypto Benchmarks/compare/tcp-round-trip.c Benchmarks/peers

@@ -19,6 +19,8 @@
 #   make bench-catch-up [SIZE=MiB]  a cluster's throughput while a replica catches up by a snapshot
 #   make bench-cores [CORES=N]      one replica whose state machine computes: fused, split and in partitions
 #   make bench-shards [PARTS=links,cores,idle,lag,transactions]   throughput by the number of shards (links: root), an idle shard, a merged feed
+#   make bench-interfaces [ARGS="…"]  CPU time of awaits, remote events, large tables, timers and other languages, also beside another checkout
+#   make bench-store                CPU time of large and of lone Redis commands beside redis-server, and an idle replica's wake-ups
 #   make bench-typed [ARGS="…"]     a typed service beside the same one in the raw layer
 #   make bench-c [ARGS="ROUNDS SECONDS"]   a counter in C beside the same one in Swift, C++ and Rust
 #   make bench-rocksdb [MEBIBYTES=1024]    what a state in RocksDB costs
@@ -35,7 +37,7 @@
 #   make bench-yardstick YARDSTICK=PROGRAM [ARGS="…"]   the counts of bench-instructions beside those of a bare program of the same work
 
 .PHONY: bench-moves bench-hosts bench-restart bench-recovery bench-snapshot bench-catch-up bench-network bench-sites bench-pauses bench-byzantine bench-failover bench-quorums bench-votes bench-cores micro-bench micro-bench-check compare \
-  bench-overload bench-yardstick bench-shards bench-c bench-rocksdb bench-rocksdb-large bench-typed bench-exchange build-ledger bench-ledger bench-encryption bench-remote bench-instructions bench-turns bench-check bench-block-requests bench-compression
+  bench-overload bench-yardstick bench-shards bench-c bench-rocksdb bench-rocksdb-large bench-interfaces bench-store bench-typed bench-exchange build-ledger bench-ledger bench-encryption bench-remote bench-instructions bench-turns bench-check bench-block-requests bench-compression
 bench-network: build
 	Benchmarks/network/$(if $(ARGS),run $(ARGS),conditions.py $(ROWS))
 
@@ -110,6 +112,12 @@ bench-shards: PARTS ?= links,cores,idle,lag,transactions
 bench-shards: build
 	$(if $(findstring links,$(PARTS)),Benchmarks/network/run --shards --link-rate 100mbit,$(BINARY) bench-shards) --parts $(PARTS) \
 	  --json .build/bench-shards.json --report .build/bench-shards.html $(ARGS)
+
+bench-interfaces: test-setup
+	Benchmarks/interfaces/costs $(ARGS)
+
+bench-store: build
+	Benchmarks/interfaces/store $(ARGS)
 
 bench-typed: build
 	$(BINARY) bench-typed $(ARGS)
