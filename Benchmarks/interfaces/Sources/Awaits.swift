@@ -103,6 +103,8 @@ private func measureEvents(_ row: String, of replica: ServiceReplica<Ledger>, _ 
 {
     guard isWanted(row) else { return }
     for _ in 0..<10 { try await replica.submit(.book(account: 0, amount: -100_000)) }
+    // The other replicas may still be emitting.
+    try await Task.sleep(for: .seconds(1))
     let start: Double = nanoseconds(of: CLOCK_PROCESS_CPUTIME_ID)
     var left: Int = 1_000_000
     for try await _ in remote.events(after: nil) {

@@ -63,14 +63,10 @@ package enum ReplicaMessage {
                 try Self.queue(&fields), slot: try fields.u64(), index: try fields.u32(), try fields.items())
         case 20: self = .failure(try Self.queue(&fields), mayBeExecuted: try fields.u32() != 0, try fields.error())
         case 21: self = .subscribed(id: try fields.u64(), after: try fields.position())
-        case 22:
-            let (id, position, time, session) = (
-                try fields.u64(), try fields.position(), try fields.u64(), try fields.u64()
-            )
-            let entry = FeedEntry(
-                position: position, timestamp: time, session: session == 0 ? nil : session,
-                version: Int(try fields.u32()),
-                value: try fields.sized())
+        case EntryMessage.kind:
+            guard let (id, entry) = EntryMessage.read(try fields.bytes(body.count)) else {
+                throw Malformed("an entry's message has \(body.count) bytes, which does not fit the length in it")
+            }
             self = .entry(id: id, entry)
         case 23:
             var (id, error, oldest) = (try fields.u64(), try fields.error(), try fields.position())
@@ -152,15 +148,7 @@ package enum ReplicaMessage {
                 out.append(id)
                 out.append(position)
             }
-        case .entry(let id, let entry):
-            out.message(22) {
-                out.append(id)
-                out.append(entry.position)
-                out.append(entry.timestamp)
-                out.append(entry.session ?? 0)
-                out.append(UInt32(clamping: entry.version))
-                out.append(sized: entry.value)
-            }
+        case .entry(let id, let entry): EntryMessage.write(entry, id: id, to: out)
         case .subscriptionEnded(let id, let error):
             out.message(23) {
                 out.append(id)

@@ -111,11 +111,12 @@ final class FeedSender: Sendable {
         let wasEmpty: Bool = state.withLock { state in
             let (messages, before): (StreamBuffer, Int) = (state.messages, state.messages.count)
             // In parts, so that other feeds and the listener's thread get their turns.
-            while messages.count < min(before + Self.bytesMaximum / 2, Self.bytesMaximum),
-                let entry = pass.nextIfReady()
-            {
-                ReplicaMessage.entry(id: id, entry).write(to: messages)
+            let end: Int = min(before + Self.bytesMaximum / 2, Self.bytesMaximum)
+            guard before < end else { return false }
+            pass.visitReady { entry in
+                EntryMessage.write(entry, id: id, to: messages)
                 time = entry.timestamp
+                return messages.count < end
             }
             return before == 0
         }

@@ -37,6 +37,15 @@ import TriremeExecution
         return undecoded(entry, bytes)
     }
 
+    /// The same for many entries, as long as `body` returns true.
+    package mutating func visitReady(_ body: (Entry) -> Bool) {
+        guard isStartChecked, !Task.isCancelled, case nil = decodingError else { return }
+        let (board, reader): (FeedBoard, JournalReader) = (hub.board, reader)
+        while !board.hasRefused(since: endedRefusals), case .entry(let entry, let bytes) = reader.next(),
+            body(undecoded(entry, bytes))
+        {}
+    }
+
     @usableFromInline mutating func next(isolation actor: isolated (any Actor)?, unless isEnough: ((UInt64) -> Bool)?)
         async throws(TriremeError) -> Entry?
     {
@@ -88,7 +97,7 @@ import TriremeExecution
 
     private var isRefused: Bool { hub.board.hasRefused(since: endedRefusals) }
 
-    private mutating func undecoded(_ entry: JournalEntry, _ bytes: UnsafeRawBufferPointer) -> Entry {
+    @inline(__always) private mutating func undecoded(_ entry: JournalEntry, _ bytes: UnsafeRawBufferPointer) -> Entry {
         if moves != reader.moves { (moves, facts) = (reader.moves, hub.board.facts) }
         return Entry(
             position: FeedPosition(entry.place, in: facts), timestamp: entry.timestamp,

@@ -17,7 +17,7 @@ package final class Conversation {
     private let backlogs: [Backlog] = Conversation.queues.map { _ in Backlog() }
     private var commands: Backlog { backlogs[RequestQueue.commands.index] }
     private var session: ClientSession
-    private var subscriptions: Subscriptions = Subscriptions()
+    @exclusivity(unchecked) private var subscriptions: Subscriptions = Subscriptions()
     private var holds: HoldRequests = HoldRequests()
     private var registers: RegisterRequests = RegisterRequests()
     private var lockWaiters: LockWaiters
@@ -257,6 +257,13 @@ package final class Conversation {
         return count
     }
 
+    /// Returns 1 if the caller has got the entry.
+    @inline(__always) func take(_ entry: EntryMessage.Entry, of id: UInt64, _ entries: Entries) -> Int {
+        guard let tag = subscriptions.advance(id, to: entry.position, time: entry.timestamp) else { return 0 }
+        entries(tag, entry)
+        return 1
+    }
+
     /// Takes a message about requests or subscriptions, and returns how many outcomes, entries and time marks it had. ``takeUnread(limit:_:)`` hands replies out.
     package func take(_ message: ReplicaMessage, of cluster: ClusterID, entries: Entries, _ body: Outcomes)
         throws(Malformed)
@@ -291,10 +298,7 @@ package final class Conversation {
             return 1
         case .subscribed(let id, let position): subscriptions.begin(id, after: position)
         case .passed(let id, let time): return subscriptions.pass(id, time: time) ? 1 : 0
-        case .entry(let id, let entry):
-            guard let tag = subscriptions.advance(id, to: entry.position, time: entry.timestamp) else { break }
-            entries(tag, entry)
-            return 1
+        case .entry(let id, let entry): return take(entry, of: id, entries)
         case .subscriptionEnded(let id, let error):
             if let tag = subscriptions.remove(id) { settled.append((tag, .refused(error))) }
         case .welcome, .status, .members, .goodbye, .map, .schemas, .fatalRead:

@@ -190,6 +190,11 @@ final class Connector {
             do { count += try conversation.take(message, of: cluster, entries: entries, body) } catch {
                 throw TriremeError(error)
             }
+            guard case .entry = message else { continue }
+            let conversation: Conversation = conversation
+            while count < limit, !conversation.hasSettled, let (id, entry) = link.nextEntry() {
+                count += conversation.take(entry, of: id, entries)
+            }
         }
     }
 

@@ -60,6 +60,16 @@ final class Link {
     }
 
     /// Takes the next message that is whole. Its bytes stay until the next ``receive()``.
+    /// Takes the next message if it is a whole entry, without the cost of a `ReplicaMessage`.
+    @inline(__always) func nextEntry() -> (id: UInt64, entry: EntryMessage.Entry)? {
+        let input: StreamBuffer = stream.input
+        guard let frame = Frame(input.bytes), frame.kind == EntryMessage.kind,
+            let found = frame.body.flatMap(EntryMessage.read)
+        else { return nil }
+        input.removeFirst(frame.totalBytes)
+        return found
+    }
+
     func nextMessage() throws(Malformed) -> ReplicaMessage? {
         if version == nil {
             guard let version = try ClientProtocol.takeGreeting(stream.input) else { return nil }

@@ -45,6 +45,9 @@ import TriremeCore
     private let groups: GroupQueue = GroupQueue()
     @exclusivity(unchecked) private var calls: CallTable = CallTable()
     private var feeds: [UInt64: FeedBuffer] = [:]
+    @exclusivity(unchecked) private var chunker: FeedChunker = FeedChunker()
+    /// The feed whose entries it has.
+    @exclusivity(unchecked) private var chunkTag: UInt64 = 0
     /// The session has ended, and only calls that had timed out were told. So the next commands are refused too.
     @exclusivity(unchecked) private var unseenSessionEnd: TriremeError?
     /// The earliest timeout of a call.
@@ -314,18 +317,22 @@ import TriremeCore
         feeds.removeValue(forKey: tag)?.announce()
     }
 
+    private func passChunk() {
+        guard let chunk = chunker.take(), let buffer = feeds[chunkTag] else { return }
+        if buffer.append(chunk) { buffer.announce() } else { unsubscribe(chunkTag) }
+    }
+
     /// Returns whether a request has failed because no replica answers.
     @discardableResult private func collect(waitingAtMost timeout: Duration?) -> Bool {
         var hasGivenUp: Bool = false
         var isPublished = false
-        // Entries come in rows of one subscription, which need no hashing each.
-        var last: (tag: UInt64, buffer: FeedBuffer)?
         var (sessionEnd, isEndSeen): (TriremeError?, Bool) = (nil, false)
         client.collect(waitingAtMost: timeout) { tag, entry in
-            if last?.tag != tag { last = feeds[tag].map { (tag, $0) } }
-            guard last?.buffer.append(entry) == false else { return }
-            unsubscribe(tag)
-            last = nil
+            if chunkTag != tag {
+                passChunk()
+                chunkTag = tag
+            }
+            if !chunker.append(entry) { passChunk() }
         } _: { tag, outcome, position in
             switch outcome {
             case .reply: break
@@ -343,9 +350,11 @@ import TriremeCore
             if tag < Self.firstFeedTag {
                 calls.remove(tag)?.end(with: outcome, at: position, through: runner)
             } else if case .refused(let error) = outcome {
+                passChunk()
                 feeds.removeValue(forKey: tag)?.fail(error)
             }
         }
+        passChunk()
         publish()
         groups.publish()
         if let sessionEnd {

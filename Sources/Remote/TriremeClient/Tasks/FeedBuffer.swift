@@ -1,5 +1,6 @@
 // The entries of one subscription, between the client's thread and the consumer's task.
 import Synchronization
+import TriremeCore
 
 /// When it is full, the subscription ends, and begins again after the last entry once the consumer has taken them. So a slow consumer
 /// holds up no reply.
@@ -11,7 +12,10 @@ final class FeedBuffer: Sendable {
         case cancelled
     }
     private struct State {
-        var chunk: FeedChunk = FeedChunk()
+        var chunks: Fifo<FeedChunk> = Fifo()
+        var bytes: Int = 0
+        /// The subscription has ended, and begins again with the last chunk.
+        var wasFull: Bool = false
         /// A time mark after the entries that the consumer has not got; 0 for none.
         var passed: UInt64 = 0
         var progress: FeedProgress = FeedProgress()
@@ -30,10 +34,12 @@ final class FeedBuffer: Sendable {
     }
 
     /// Returns whether there is room for more. ``announce()`` tells the consumer.
-    func append(_ entry: FeedEntry<UnsafeRawBufferPointer>) -> Bool {
+    func append(_ chunk: FeedChunk) -> Bool {
         state.withLock { state in
-            state.chunk.append(entry)
-            return state.chunk.memoryBytes < Self.bytesMaximum
+            state.chunks.append(chunk)
+            state.bytes += chunk.memoryBytes
+            state.wasFull = state.bytes >= Self.bytesMaximum
+            return !state.wasFull
         }
     }
     /// It holds after the entries that were appended.
@@ -60,7 +66,7 @@ final class FeedBuffer: Sendable {
                 await withCheckedContinuation { waiter in
                     let hasNews = state.withLock { state in
                         state.waiter = waiter
-                        return !state.chunk.entries.isEmpty || state.passed > 0 || state.error != nil
+                        return !state.chunks.isEmpty || state.passed > 0 || state.error != nil
                     }
                     if hasNews || Task.isCancelled { announce() }
                 }
@@ -73,10 +79,12 @@ final class FeedBuffer: Sendable {
 
     private func take() -> News? {
         state.withLock { state in
-            guard !state.chunk.entries.isEmpty || state.passed > 0 else { return state.error.map(News.failure) }
-            let wasFull = state.chunk.memoryBytes >= Self.bytesMaximum
-            let start = wasFull ? FeedStart.after(state.chunk.entries.last?.position) : nil
-            return .entries(exchange(&state.chunk, with: FeedChunk()), start, passed: exchange(&state.passed, with: 0))
+            guard !state.chunks.isEmpty || state.passed > 0 else { return state.error.map(News.failure) }
+            let chunk: FeedChunk = state.chunks.popFirst() ?? FeedChunk()
+            state.bytes -= chunk.memoryBytes
+            guard state.chunks.isEmpty else { return .entries(chunk, nil, passed: 0) }
+            let start: FeedStart? = exchange(&state.wasFull, with: false) ? .after(chunk.entries.last?.position) : nil
+            return .entries(chunk, start, passed: exchange(&state.passed, with: 0))
         }
     }
 }
