@@ -93,8 +93,8 @@ struct ScatteredTimers: Sendable {
 private struct TimerPart: Sendable {
     typealias Entry = Timers.Entry
 
-    private var table: TimerTable = TimerTable()
-    private var order: TimerOrder = TimerOrder()
+    fileprivate var table: TimerTable = TimerTable()
+    fileprivate var order: TimerOrder = TimerOrder()
 
     var count: Int { table.count }
     var entries: [Entry] { table.entries }
@@ -117,9 +117,12 @@ private struct TimerPart: Sendable {
 
     /// Moves some timers to a new part.
     mutating func split(_ leaves: (UInt64) -> Bool) -> TimerPart {
-        var other: TimerPart = TimerPart()
-        (table, other.table) = table.split(leaves)
-        (order, other.order) = order.split(table, other.table, leaves)
+        func part(_ isTaken: (UInt64) -> Bool) -> TimerPart {
+            let taken: TimerTable = table.part(isTaken)
+            return TimerPart(table: taken, order: order.part(for: taken, isTaken))
+        }
+        let other: TimerPart = part(leaves)
+        self = part { !leaves($0) }
         return other
     }
 }

@@ -33,14 +33,15 @@ struct TimerOrder: Sendable {
         if 2 * head >= queue.count { queue.removeFirst(exchange(&head, with: 0)) }
     }
 
-    /// The orders of two tables that share this one's timers.
-    func split(_ staying: TimerTable, _ leaving: TimerTable, _ leaves: (UInt64) -> Bool) -> (TimerOrder, TimerOrder) {
-        var halves: InlineArray<2, TimerOrder> = InlineArray(repeating: TimerOrder())
-        for entry in queue[head...] { halves[leaves(entry.id) ? 1 : 0].queue.append(entry) }
-        for entry in heap { halves[leaves(entry.id) ? 1 : 0].heap.append(entry) }
-        halves[0].keepOnly(staying)
-        halves[1].keepOnly(leaving)
-        return (halves[0], halves[1])
+    /// The order of a table that has taken some of this one's timers.
+    func part(for table: TimerTable, _ isTaken: (UInt64) -> Bool) -> TimerOrder {
+        var part: TimerOrder = TimerOrder()
+        (part.queue, part.heap) = (
+            Entry.filter(queue[head...]) { isTaken($0.id) }, Entry.filter(heap[...]) { isTaken($0.id) }
+        )
+        // The first entries must not be those of cancelled timers.
+        if part.queue.count + part.heap.count > table.count { part.keepOnly(table) } else { part.makeHeap() }
+        return part
     }
 
     private func fitsQueue(_ entry: Entry) -> Bool { head == queue.count || queue[queue.count - 1] < entry }
@@ -52,8 +53,9 @@ struct TimerOrder: Sendable {
         head = 0
         // A timer that was cancelled, and then set to the same time, may have two entries.
         if queue.count + heap.count > table.count { (queue, heap) = ([], table.entries) }
-        for place in (0..<heap.count / 2).reversed() { sink(heap[place], from: place) }
+        makeHeap()
     }
+    private mutating func makeHeap() { for place in (0..<heap.count / 2).reversed() { sink(heap[place], from: place) } }
 
     private mutating func push(_ entry: Entry) {
         var place = heap.count

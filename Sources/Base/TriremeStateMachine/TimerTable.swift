@@ -59,12 +59,15 @@ struct TimerTable: Sendable {
         return time
     }
 
-    /// The timers that stay, and those that leave.
-    func split(_ leaves: (UInt64) -> Bool) -> (TimerTable, TimerTable) {
-        var halves: InlineArray<2, TimerTable> = InlineArray(repeating: TimerTable())
-        for half in 0..<2 { halves[half].resize(to: max(Self.leastBuckets, buckets.count / 2)) }
-        for entry in entries { _ = halves[leaves(entry.id) ? 1 : 0].update(entry) }
-        return (halves[0], halves[1])
+    /// A table of some of these timers.
+    func part(_ isTaken: (UInt64) -> Bool) -> TimerTable {
+        let taken: [Entry] = Entry.filter(buckets[...]) { isTaken($0.id) && $0.id != Self.vacant }
+        var part: TimerTable = TimerTable()
+        (part.used, part.timeOfVacant) = (taken.count, isTaken(Self.vacant) ? timeOfVacant : nil)
+        // With room to double, which it does before it splits again.
+        part.fill(
+            with: taken, buckets: max(Self.leastBuckets, 1 << (Int.bitWidth - (3 * taken.count).leadingZeroBitCount)))
+        return part
     }
 
     @inline(__always) private func find(_ id: UInt64) -> Int? {
@@ -94,7 +97,17 @@ struct TimerTable: Sendable {
     }
 
     private mutating func resize(to count: Int) {
-        let former: [Entry] = exchange(&buckets, with: Array(repeating: Entry(time: 0, id: Self.vacant), count: count))
-        for entry in Entry.filter(former[...], { $0.id != Self.vacant }) { buckets[probe(for: entry.id)] = entry }
+        fill(with: Entry.filter(buckets[...]) { $0.id != Self.vacant }, buckets: count)
+    }
+
+    private mutating func fill(with entries: [Entry], buckets count: Int) {
+        var fresh: [Entry] = Array(repeating: Entry(time: 0, id: Self.vacant), count: count)
+        var places: MutableSpan<Entry> = fresh.mutableSpan
+        for entry in entries {
+            var index: Int = Int(truncatingIfNeeded: Self.hash(of: entry.id)) & (count - 1)
+            while places[index].id != Self.vacant { index = (index + 1) & (count - 1) }
+            places[index] = entry
+        }
+        buckets = fresh
     }
 }
