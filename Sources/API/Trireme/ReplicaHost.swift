@@ -14,6 +14,7 @@ import TriremeTransport
 /// One replica's threads. What ``Replica``, the daemon and the benchmark stand on.
 package final class ReplicaHost: Sendable {
     let reactor: Reactor
+    package var isResting: Bool { reactor.isResting.load(ordering: .relaxed) }
     package let clients: ClientGateway
     private let chores: [Chore]
     private let log: ReplicaLog
@@ -225,10 +226,11 @@ package final class ReplicaHost: Sendable {
                 reactor, entries: (0..<Limits.members).map { configuration.member($0)?.address ?? "" })
             let card = options.busyPollMicroseconds > 0 ? [Chore("trireme-card") { reactor.reviewCard() }] : []
             let claim = options.engine.core.isCopied ? [Self.claim(origin, after: reactor)] : []
+            let stride: @Sendable () -> UInt64 = { reactor.isResting.load(ordering: .relaxed) ? 4 : 1 }
             let chores =
                 card + claim + [
-                    Chore("trireme-addresses") { if !reactor.hasEnded { keeper.review() } }, watching,
-                    Chore("trireme-files") { fileGuard.review(reactor) },
+                    Chore("trireme-addresses", stride: stride) { if !reactor.hasEnded { keeper.review() } }, watching,
+                    Chore("trireme-files", stride: stride) { for _ in 0..<stride() { fileGuard.review(reactor) } },
                 ]
             return ReplicaHost(
                 reactor: reactor, clients: made.clients!, log: log, relay: relay, calls: calls, chores: chores,

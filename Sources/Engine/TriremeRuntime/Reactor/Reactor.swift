@@ -48,6 +48,8 @@ public final class Reactor: @unchecked Sendable {
     public let requests = ShardRequests()
     let errands = Mutex(Errands())
     let polledQueues: PolledQueues = PolledQueues()
+    /// Other threads look after a replica at rest less often.
+    package let isResting: Atomic<Bool> = Atomic(false)
     /// Whether another thread waits for a shard that may be at rest.
     let isRoused: Atomic<Bool> = Atomic(false)
 

@@ -134,6 +134,9 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
 
     private mutating func followRest(now: UInt64) {
         let isResting = engine.core.rest.isResting
+        if reactor.isResting.load(ordering: .relaxed) != isResting {
+            reactor.isResting.store(isResting, ordering: .relaxed)
+        }
         engine.network.rest(isResting, excusing: engine.core.rest.excused)
         // Other replicas have faulted their buffers in, so that no command waits for that.
         guard reactor.options.shard != nil else { return }

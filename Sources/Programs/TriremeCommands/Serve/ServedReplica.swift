@@ -107,7 +107,7 @@ struct ServedReplica: Sendable {
         while supervisor.goesOn() {
             store.review(for: site)
             watch.review()
-            control.serve(milliseconds: 100)
+            control.serve(milliseconds: host.isResting ? 250 : 100)
             guard let failure = host.failure else { continue }
             supervisor.ends(failure: failure)
             if let shard {
