@@ -4,6 +4,7 @@ import Synchronization
 import Testing
 import Trireme
 import TriremeExecution
+import TriremeRuntime
 
 /// Outside of the state: the turns of a reactor, and those in which timers have fired.
 private let turns = Atomic(0)
@@ -85,6 +86,18 @@ private struct Slow: TimedService {
         // They take 2.5 s, and a replica that lags is unready after 1 s. A busy machine may stop it for a moment.
         #expect(looks.unready <= looks.ready / 2 + 2)
         #expect(try await later == 200_000)
+    }
+
+    @Test func onlyTheTimeBetweenTwoPortionsOfOneSlotIsExcused() {
+        var time = FiringTime()
+        // A stall, three portions, the slot's end, and the portions of a later slot.
+        let looks: [(UInt64, UInt64, UInt64)] = [
+            (0, 5, 10), (1, 5, 900), (1, 5, 905), (2, 5, 910), (3, 5, 930), (3, 6, 940), (4, 6, 990), (5, 6, 995),
+        ]
+        #expect(looks.map { time.take(portions: $0, slot: $1, now: $2) } == [0, 0, 0, 10, 20, 0, 0, 5])
+        #expect(
+            FiringTime.isFar(1_000, beyond: 5) && !FiringTime.isFar(9, beyond: 5) && !FiringTime.isFar(5, beyond: 1_000)
+        )
     }
 
     @Test func aRecoveryFiresThemAtTheirOwnPlace() async throws {

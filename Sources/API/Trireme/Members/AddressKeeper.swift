@@ -7,7 +7,8 @@ import TriremeRuntime
 
 /// Used on one queue only.
 final class AddressKeeper: @unchecked Sendable {
-    private static let lookUpNanoseconds: UInt64 = 1_000_000_000
+    /// Just below the second between two reviews at rest.
+    private static let lookUpNanoseconds: UInt64 = 900_000_000
     private let reactor: Reactor
     private let path: String
     private var book: AddressBook

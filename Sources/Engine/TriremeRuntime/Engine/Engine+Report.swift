@@ -87,6 +87,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             report.members[seat.index].seat = newest.seats[seat.index]
             report.members[seat.index].takeRole(of: seat, in: report.shape, isListed: false)
         }
+        excuseFiring()
         for member in core.membership.all {
             report.members[member.index] = self.member(member.index, decided: decided, unicastMembers)
             let executed = member.index == me ? executedSlot : core.status(of: member).pointee.executedSlot
@@ -125,8 +126,6 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         (report.isRefusing, report.isRepairing) = (states.isRefusing, states.isRepairing)
         report.isProving = states.isProving
         report.resyncs = states.resync.counts
-        let firing = reporting.firing.take(portions: application.timerPortions, slot: executedSlot, now: now)
-        if firing > 0 { reporting.targetMetAt = min(now, reporting.targetMetAt + firing) }
         if executedSlot >= reporting.target {
             reporting.wasTargetLate = executedSlot < decided && now - min(now, reporting.targetMetAt) > lagNanoseconds
             reporting.target = decided
@@ -185,7 +184,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         told.isSeated = status.pointee.number.generation == core.epochs.current.seats[member].since
         // Its buffers fill up, and then it votes no more.
         if !told.isHeard || told.slotsBehind == 0 || status.pointee.executedSlot != reporting.executed[member].slot
-            || reporting.executed[member].since == 0 || reporting.firing.isUnderWay(now: now)
+            || reporting.executed[member].since == 0
         {
             reporting.executed[member] = (status.pointee.executedSlot, now)
         }
@@ -197,6 +196,23 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             && !told.isNotExecuting && !told.isLinkSlow
             && !status.pointee.isLast && status.pointee.flags.isDisjoint(with: [.observes, .stranded])
         return told
+    }
+
+    /// Takes the time of many timers out of the waits that show a lag. A member that others have left behind has no such excuse.
+    private mutating func excuseFiring() {
+        let time: UInt64 = reporting.firing.take(portions: application.timerPortions, slot: executedSlot, now: now)
+        guard time > 0 else { return }
+        let own: UInt64 = core.executor.slot
+        for member in core.membership.others.subtracting(core.membership.stateless)
+        where FiringTime.isFar(core.status(of: member).pointee.executedSlot, beyond: own) { return }
+        reporting.targetMetAt = min(now, reporting.targetMetAt + time)
+        progress.since = progress.since.map { [now] in min(now, $0 + time) }
+        for member in core.membership.all
+        where member == settings.core.me || !FiringTime.isFar(own, beyond: core.status(of: member).pointee.executedSlot)
+        {
+            reporting.lags[member.index].postpone(by: time, now: now)
+            reporting.executed[member.index].since = min(now, reporting.executed[member.index].since + time)
+        }
     }
 
     /// Whether this replica's votes will count again without an operator's word.

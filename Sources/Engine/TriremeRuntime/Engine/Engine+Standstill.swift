@@ -64,9 +64,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             let since = progress.since ?? now
             progress.since = since
             // Reads have waited for that long, and their empty batch for nearly as long. A command would only get an unknown outcome.
-            let haveReadsWaited = reads.isStalled && !own.maySealEmpty
+            let haveReadsWaited = reads.isStalled && !own.maySealEmpty && !reporting.firing.isUnderWay(now: now)
             guard now - since >= settings.refuseAfterNanoseconds || haveReadsWaited else { return }
-            guard !reporting.firing.isUnderWay(now: now) || !hearsQuorum else { return }
             note("clients are refused: \(standstillReason.sentence)\(slowDisksAdvice)")
         }
         let reason = standstillReason

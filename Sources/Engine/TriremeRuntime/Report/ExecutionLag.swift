@@ -7,6 +7,8 @@ struct ExecutionLag {
     /// Whether the member reached the last target late.
     private var wasLate: Bool = false
 
+    mutating func postpone(by time: UInt64, now: UInt64) { target.setAt = min(now, target.setAt + time) }
+
     /// Returns whether the member lacks many slots, and takes longer than `allowed` to execute one that is decided.
     mutating func review(executed: UInt64, decided: UInt64, hearsQuorum: Bool, allowed: UInt64, now: UInt64) -> Bool {
         let isLate = now - target.setAt > allowed

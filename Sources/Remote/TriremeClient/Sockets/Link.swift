@@ -59,7 +59,6 @@ final class Link {
         }
     }
 
-    /// Takes the next message that is whole. Its bytes stay until the next ``receive()``.
     /// Takes the next message if it is a whole entry, without the cost of a `ReplicaMessage`.
     @inline(__always) func nextEntry() -> (id: UInt64, entry: EntryMessage.Entry)? {
         let input: StreamBuffer = stream.input
@@ -70,6 +69,7 @@ final class Link {
         return found
     }
 
+    /// Takes the next message that is whole. Its bytes stay until the next ``receive()``.
     func nextMessage() throws(Malformed) -> ReplicaMessage? {
         if version == nil {
             guard let version = try ClientProtocol.takeGreeting(stream.input) else { return nil }
