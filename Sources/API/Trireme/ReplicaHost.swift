@@ -230,6 +230,7 @@ package final class ReplicaHost: Sendable {
             let chores =
                 card + claim + [
                     Chore("trireme-addresses", stride: stride) { if !reactor.hasEnded { keeper.review() } }, watching,
+                    // At rest the guard makes up for skipped reviews, so a round of all files still takes 3 s.
                     Chore("trireme-files", stride: stride) { for _ in 0..<stride() { fileGuard.review(reactor) } },
                 ]
             return ReplicaHost(

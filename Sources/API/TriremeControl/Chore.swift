@@ -1,15 +1,15 @@
 // Periodic work beside the reactor.
 import Dispatch
 
-/// Does something four times a second on a queue of its own, until it is cancelled or dropped.
+/// Does something on a queue of its own, by default four times a second, until it is cancelled or dropped.
 package final class Chore: @unchecked Sendable {
     private static let everyNanoseconds: UInt64 = 250_000_000
     private let timer: any DispatchSourceTimer
 
-    /// Only the queue uses it.
+    /// Needs no lock, since only the timer's queue uses it once the timer runs.
     private var stride: UInt64 = 1
 
-    /// - Parameter stride: asked after each call, for how many of the usual intervals pass until the next one.
+    /// - Parameter stride: returns the quarters of a second between two calls. The chore asks it after each call.
     package convenience init(
         _ label: String, stride: @escaping @Sendable () -> UInt64 = { 1 }, _ body: @escaping @Sendable () -> Void
     ) {

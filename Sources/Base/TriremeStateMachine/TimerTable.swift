@@ -64,7 +64,7 @@ struct TimerTable: Sendable {
         let taken: [Entry] = Entry.filter(buckets[...]) { isTaken($0.id) && $0.id != Self.vacant }
         var part: TimerTable = TimerTable()
         (part.used, part.timeOfVacant) = (taken.count, isTaken(Self.vacant) ? timeOfVacant : nil)
-        // With room to double, which it does before it splits again.
+        // The part doubles before it splits again, so it gets room for that now.
         part.fill(
             with: taken, buckets: max(Self.leastBuckets, 1 << (Int.bitWidth - (3 * taken.count).leadingZeroBitCount)))
         return part

@@ -37,7 +37,7 @@ import TriremeExecution
         return undecoded(entry, bytes)
     }
 
-    /// The same for many entries, as long as `body` returns true.
+    /// Passes each entry that is there already to `body`, until it returns false.
     package mutating func visitReady(_ body: (Entry) -> Bool) {
         guard isStartChecked, !Task.isCancelled, case nil = decodingError else { return }
         let (board, reader): (FeedBoard, JournalReader) = (hub.board, reader)

@@ -7,7 +7,7 @@ import TriremeRuntime
 
 /// Used on one queue only.
 final class AddressKeeper: @unchecked Sendable {
-    /// Just below the second between two reviews at rest.
+    /// At rest, reviews come once a second. This wait is shorter, so that each of them can look names up.
     private static let lookUpNanoseconds: UInt64 = 900_000_000
     private let reactor: Reactor
     private let path: String
