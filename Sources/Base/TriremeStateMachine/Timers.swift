@@ -19,7 +19,9 @@ public struct Timers: Sendable {
         }
         /// Filters without a branch, for the same reason.
         @inline(__always) static func filter(_ entries: ArraySlice<Entry>, _ isKept: (Entry) -> Bool) -> [Entry] {
-            Array(unsafeUninitializedCapacity: entries.count) { kept, count in
+            // With no capacity, this initializer writes its count into the empty array that all threads share.
+            guard !entries.isEmpty else { return [] }
+            return Array(unsafeUninitializedCapacity: entries.count) { kept, count in
                 var next: Int = 0
                 for entry in entries {
                     kept.initializeElement(at: next, to: entry)

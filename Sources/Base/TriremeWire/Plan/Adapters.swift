@@ -70,8 +70,12 @@ final class ArrayAdapter<Element>: ListAdapter<[Element]> {
     }
 
     override func makeArray(at target: UnsafeMutableRawPointer, count: Int, fill: Fill) -> Bool {
-        let array = [Element](unsafeUninitializedCapacity: count) { memory, filled in
-            if count > 0, fill(memory.baseAddress!) { filled = count }
+        var array: [Element] = []
+        // With no capacity, this initializer writes its count into the empty array that all threads share.
+        if count > 0 {
+            array = [Element](unsafeUninitializedCapacity: count) { memory, filled in
+                if fill(memory.baseAddress!) { filled = count }
+            }
         }
         guard array.count == count else { return false }
         target.initializeMemory(as: [Element].self, to: array)
@@ -87,8 +91,11 @@ final class ContiguousArrayAdapter<Element>: ListAdapter<ContiguousArray<Element
     }
 
     override func makeArray(at target: UnsafeMutableRawPointer, count: Int, fill: Fill) -> Bool {
-        let array = ContiguousArray<Element>(unsafeUninitializedCapacity: count) { memory, filled in
-            if count > 0, fill(memory.baseAddress!) { filled = count }
+        var array: ContiguousArray<Element> = []
+        if count > 0 {
+            array = ContiguousArray<Element>(unsafeUninitializedCapacity: count) { memory, filled in
+                if fill(memory.baseAddress!) { filled = count }
+            }
         }
         guard array.count == count else { return false }
         target.initializeMemory(as: ContiguousArray<Element>.self, to: array)
