@@ -13,7 +13,13 @@ import TriremeRuntime
         for id in 0..<3 { try await cluster.start(id, format: true) }
         let counters = try CountersReader(path: cluster.directory + "/0/counters")
         func count(_ name: String) -> UInt64 { counters.entries.first { $0.name == name }?.value ?? 0 }
-        try await eventually { count("waits") > count("turns") + 50 }
+        let replica: Replica = try #require(cluster.replicas[0])
+        try await eventually {
+            // The test counts heartbeats, and a cluster at rest sends few. A command now and then keeps it awake.
+            _ = try await replica.submit([1])
+            try await Task.sleep(for: .milliseconds(500))
+            return count("waits") > count("turns") + 50
+        }
     }
 
     /// Nothing wakes a reactor that polls: it has to see datagrams and commands by itself.
