@@ -10,6 +10,7 @@ struct ScatteredTimers: Sendable {
     /// Stands for an empty part. No timer comes after it.
     private static var never: Entry { Entry(time: .max, id: .max) }
 
+    private let hash: TimerHash = TimerHash()
     /// Has all timers while there are no parts.
     private var few: TimerPart = TimerPart()
     private var parts: [TimerPart] = []
@@ -60,11 +61,8 @@ struct ScatteredTimers: Sendable {
         return time
     }
 
-    /// A table uses the low half of the hash.
-    @inline(__always) private static func bits(of id: UInt64) -> Int { Int(TimerTable.hash(of: id) >> 32) }
-
     @inline(__always) private func part(of id: UInt64) -> Int {
-        let place: Int = Self.bits(of: id) & (leaves &- 1)
+        let place: Int = hash.high(id) & (leaves &- 1)
         return place &- (place < parts.count ? 0 : leaves &>> 1)
     }
 
@@ -74,7 +72,7 @@ struct ScatteredTimers: Sendable {
             for part in parts.indices { review(part) }
         }
         let (bit, source): (Int, Int) = (leaves / 2, parts.count - leaves / 2)
-        parts.append(parts[source].split { Self.bits(of: $0) & bit != 0 })
+        parts.append(parts[source].split { [hash] in hash.high($0) & bit != 0 })
         review(source)
         review(parts.count - 1)
     }
@@ -117,12 +115,9 @@ private struct TimerPart: Sendable {
 
     /// Moves some timers to a new part.
     mutating func split(_ leaves: (UInt64) -> Bool) -> TimerPart {
-        func part(_ isTaken: (UInt64) -> Bool) -> TimerPart {
-            let taken: TimerTable = table.part(isTaken)
-            return TimerPart(table: taken, order: order.part(for: taken, isTaken))
-        }
-        let other: TimerPart = part(leaves)
-        self = part { !leaves($0) }
-        return other
+        order.tidy(table)
+        let other: (table: TimerTable, order: TimerOrder) = order.part(leaves)
+        (table, order) = order.part { !leaves($0) }
+        return TimerPart(table: other.table, order: other.order)
     }
 }

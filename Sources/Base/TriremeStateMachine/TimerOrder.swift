@@ -24,24 +24,36 @@ struct TimerOrder: Sendable {
 
     /// The table no longer has the entry.
     mutating func forget(_ entry: Entry, _ table: borrowing TimerTable) {
-        guard queue.count - head + heap.count <= 2 * table.count + 64 else { return keepOnly(table) }
+        guard count <= 2 * table.count + 64 else { return keepOnly(table) }
         if heap.first == entry {
-            repeat { pop() } while heap.first.map({ !table.contains($0) }) ?? false
+            repeat { pop() } while heap.first.map({ isCancelled($0, table) }) ?? false
         }
         guard head < queue.count, queue[head] == entry else { return }
-        repeat { head += 1 } while head < queue.count && !table.contains(queue[head])
+        repeat { head += 1 } while head < queue.count && isCancelled(queue[head], table)
         if 2 * head >= queue.count { queue.removeFirst(exchange(&head, with: 0)) }
     }
 
-    /// The order of a table that has taken some of this one's timers.
-    func part(for table: TimerTable, _ isTaken: (UInt64) -> Bool) -> TimerOrder {
-        var part: TimerOrder = TimerOrder()
-        (part.queue, part.heap) = (
-            Entry.filter(queue[head...]) { isTaken($0.id) }, Entry.filter(heap[...]) { isTaken($0.id) }
-        )
-        // The first entries must not be those of cancelled timers.
-        if part.queue.count + part.heap.count > table.count { part.keepOnly(table) } else { part.makeHeap() }
-        return part
+    /// Some of the timers, with a table of their own. Call `tidy` first.
+    func part(_ isTaken: (UInt64) -> Bool) -> (table: TimerTable, order: TimerOrder) {
+        var order: TimerOrder = TimerOrder()
+        order.queue = Entry.filter(queue[head...]) { isTaken($0.id) }
+        order.heap = Entry.filter(heap[...]) { isTaken($0.id) }
+        order.makeHeap()
+        // The part doubles before it splits again, so it gets most of that room now.
+        var table: TimerTable = TimerTable(room: 3 * order.count / 2)
+        for entry in order.queue { _ = table.update(entry) }
+        for entry in order.heap { _ = table.update(entry) }
+        return (table, order)
+    }
+
+    /// Drops the entries of cancelled timers.
+    mutating func tidy(_ table: borrowing TimerTable) { if count > table.count { keepOnly(table) } }
+
+    private var count: Int { queue.count - head + heap.count }
+
+    /// The counts save a lookup, which would often miss the cache.
+    @inline(__always) private func isCancelled(_ entry: Entry, _ table: borrowing TimerTable) -> Bool {
+        count > table.count && !table.contains(entry)
     }
 
     private func fitsQueue(_ entry: Entry) -> Bool { head == queue.count || queue[queue.count - 1] < entry }
@@ -52,7 +64,7 @@ struct TimerOrder: Sendable {
         )
         head = 0
         // A timer that was cancelled, and then set to the same time, may have two entries.
-        if queue.count + heap.count > table.count { (queue, heap) = ([], table.entries) }
+        if count > table.count { (queue, heap) = ([], table.entries) }
         makeHeap()
     }
     private mutating func makeHeap() { for place in (0..<heap.count / 2).reversed() { sink(heap[place], from: place) } }

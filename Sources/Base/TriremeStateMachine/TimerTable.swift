@@ -7,13 +7,16 @@ struct TimerTable: Sendable {
     /// The number that marks an empty bucket. The timer with this number is stored in `timeOfVacant`.
     private static var vacant: UInt64 { .max }
     private static var leastBuckets: Int { 16 }
-    /// Random, because clients may choose the numbers of timers, and must not be able to make them collide.
-    private static let key: (UInt64, UInt64) = (.random(in: 0 ... .max), .random(in: 0 ... .max) | 1)
 
+    private let hash: TimerHash = TimerHash()
     /// None, or a power of two, of which at most half are in use.
     private var buckets: [Entry] = []
     private var timeOfVacant: UInt64?
     private var used: Int = 0
+
+    init() {}
+    /// An empty table that takes so many timers without growing.
+    init(room: Int) { resize(to: max(Self.leastBuckets, 1 << (Int.bitWidth - (2 * room).leadingZeroBitCount))) }
 
     var count: Int { timeOfVacant == nil ? used : used + 1 }
     var entries: [Entry] {
@@ -29,7 +32,7 @@ struct TimerTable: Sendable {
     @inline(__always) func contains(_ entry: Entry) -> Bool { self[entry.id] == entry.time }
 
     /// Returns the timer's former time.
-    mutating func update(_ entry: Entry) -> UInt64? {
+    @inline(__always) mutating func update(_ entry: Entry) -> UInt64? {
         if entry.id == Self.vacant { return exchange(&timeOfVacant, with: entry.time) }
         if 2 * used >= buckets.count { resize(to: max(Self.leastBuckets, 2 * buckets.count)) }
         let former: Entry = exchange(&buckets[probe(for: entry.id)], with: entry)
@@ -59,17 +62,6 @@ struct TimerTable: Sendable {
         return time
     }
 
-    /// A table of some of these timers.
-    func part(_ isTaken: (UInt64) -> Bool) -> TimerTable {
-        let taken: [Entry] = Entry.filter(buckets[...]) { isTaken($0.id) && $0.id != Self.vacant }
-        var part: TimerTable = TimerTable()
-        (part.used, part.timeOfVacant) = (taken.count, isTaken(Self.vacant) ? timeOfVacant : nil)
-        // The part doubles before it splits again, so it gets room for that now.
-        part.fill(
-            with: taken, buckets: max(Self.leastBuckets, 1 << (Int.bitWidth - (3 * taken.count).leadingZeroBitCount)))
-        return part
-    }
-
     @inline(__always) private func find(_ id: UInt64) -> Int? {
         guard used > 0 else { return nil }
         let index: Int = probe(for: id)
@@ -84,30 +76,12 @@ struct TimerTable: Sendable {
     }
 
     @inline(__always) private func home(of id: UInt64) -> Int {
-        Int(truncatingIfNeeded: Self.hash(of: id)) & (buckets.count - 1)
-    }
-
-    /// A table uses its low bits.
-    @inline(__always) static func hash(of id: UInt64) -> UInt64 {
-        func fold(_ a: UInt64, _ b: UInt64) -> UInt64 {
-            let product: (high: UInt64, low: UInt64) = a.multipliedFullWidth(by: b)
-            return product.high ^ product.low
-        }
-        return fold(fold(id ^ key.0, key.1), 0x9E37_79B9_7F4A_7C15)
+        hash.low(id) & (buckets.count - 1)
     }
 
     private mutating func resize(to count: Int) {
-        fill(with: Entry.filter(buckets[...]) { $0.id != Self.vacant }, buckets: count)
-    }
-
-    private mutating func fill(with entries: [Entry], buckets count: Int) {
-        var fresh: [Entry] = Array(repeating: Entry(time: 0, id: Self.vacant), count: count)
-        var places: MutableSpan<Entry> = fresh.mutableSpan
-        for entry in entries {
-            var index: Int = Int(truncatingIfNeeded: Self.hash(of: entry.id)) & (count - 1)
-            while places[index].id != Self.vacant { index = (index + 1) & (count - 1) }
-            places[index] = entry
-        }
-        buckets = fresh
+        let entries: [Entry] = Entry.filter(buckets[...]) { $0.id != Self.vacant }
+        buckets = Array(repeating: Entry(time: 0, id: Self.vacant), count: count)
+        for entry in entries { buckets[probe(for: entry.id)] = entry }
     }
 }
