@@ -93,8 +93,10 @@ private struct Slow: TimedService {
         // A stall, three portions, the slot's end, and the portions of a later slot.
         let looks: [(UInt64, UInt64, UInt64)] = [
             (0, 5, 10), (1, 5, 900), (1, 5, 905), (2, 5, 910), (3, 5, 930), (3, 6, 940), (4, 6, 990), (5, 6, 995),
+            // One look sees the last portion and the slot's end. The quiet time until the next portion is not excused.
+            (6, 7, 1_000), (7, 7, 2_000),
         ]
-        #expect(looks.map { time.take(portions: $0, slot: $1, now: $2) } == [0, 0, 0, 10, 20, 0, 0, 5])
+        #expect(looks.map { time.take(portions: $0, slot: $1, now: $2) } == [0, 0, 0, 10, 20, 0, 0, 5, 0, 0])
         #expect(
             FiringTime.isFar(1_000, beyond: 5) && !FiringTime.isFar(9, beyond: 5) && !FiringTime.isFar(5, beyond: 1_000)
         )

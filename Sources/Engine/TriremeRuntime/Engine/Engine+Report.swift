@@ -206,12 +206,15 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         for member in core.membership.others.subtracting(core.membership.stateless)
         where FiringTime.isFar(core.status(of: member).pointee.executedSlot, beyond: own) { return }
         reporting.targetMetAt = min(now, reporting.targetMetAt + time)
-        progress.since = progress.since.map { [now] in min(now, $0 + time) }
+        // Without a quorum, commands would not be decided after the timers either.
+        if hearsQuorum { progress.since = progress.since.map { [now] in min(now, $0 + time) } }
         for member in core.membership.all
         where member == settings.core.me || !FiringTime.isFar(own, beyond: core.status(of: member).pointee.executedSlot)
         {
             reporting.lags[member.index].postpone(by: time, now: now)
-            reporting.executed[member.index].since = min(now, reporting.executed[member.index].since + time)
+            // 0 marks a member that was never heard.
+            guard case let since = reporting.executed[member.index].since, since > 0 else { continue }
+            reporting.executed[member.index].since = min(now, since + time)
         }
     }
 

@@ -5,6 +5,8 @@ import TriremeCore
 package struct FiringTime {
     private var last: (portions: UInt64, slot: UInt64, at: UInt64) = (0, 0, 0)
     private var firedAt: UInt64?
+    /// The last change was a portion, and its slot went on. A look that also saw the slot end says nothing about the time after it.
+    private var wasWithinSlot: Bool = false
 
     package init() {}
 
@@ -14,7 +16,8 @@ package struct FiringTime {
     /// Returns the time between the last portion and a new one of the same slot.
     package mutating func take(portions: UInt64, slot: UInt64, now: UInt64) -> UInt64 {
         guard portions != last.portions || slot != last.slot else { return 0 }
-        let goesOn: Bool = slot == last.slot && firedAt == last.at
+        let goesOn: Bool = slot == last.slot && wasWithinSlot
+        wasWithinSlot = slot == last.slot
         if portions != last.portions { firedAt = now }
         defer { last = (portions, slot, now) }
         return goesOn ? now - min(now, last.at) : 0
