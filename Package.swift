@@ -60,8 +60,8 @@ let base = layer(
     .target(name: "CTriremeThread"),
     module("TriremeAwaits", "CTriremeMemory", "CTriremeThread", "TriremeConfiguration", "TriremeRequests"),
     module(
-        "TriremeTransactions", "TriremeConfiguration", "TriremeCore", "TriremeRequests", "TriremeStateMachine",
-        "TriremeWire"),
+        "TriremeTransactions", "TriremeAwaits", "TriremeConfiguration", "TriremeCore", "TriremeRequests",
+        "TriremeStateMachine", "TriremeWire"),
     module("TriremeSchema", "TriremeConfiguration", "TriremeStateMachine", "TriremeTransactions", "TriremeWire"),
     module("TriremeRegisters", "TriremeConfiguration", "TriremeCore", "TriremeWire"),
     module("TriremeText", "TriremeConfiguration"))

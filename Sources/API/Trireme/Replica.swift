@@ -188,13 +188,14 @@ public final class Replica: Sendable {
             .reply(to: command, keeping: self)
     }
 
-    @usableFromInline func call(
+    @usableFromInline package func call(
         id: CommandID?, deadline: Deadline?, durability: ReplyDurability, whenFull: WhenFull, timeout: Duration?
     ) throws(TriremeError) -> AwaitedCall {
         try submitters.forCommands(durability).call(
             CallTerms(Envelope(id, deadline, in: host.cluster), whenFull: whenFull, timeout: timeout))
     }
-    @usableFromInline func call(reading strength: ReadStrength, timeout: Duration?) throws(TriremeError) -> AwaitedCall
+    @usableFromInline package func call(reading strength: ReadStrength, timeout: Duration?) throws(TriremeError)
+        -> AwaitedCall
     {
         if let timeout, timeout <= .zero { throw .readLate }
         return try submitters.forReads(strength).call(CallTerms(reading: strength, timeout: timeout))

@@ -1,5 +1,6 @@
 // The way from a host to one shard: its own replica while that runs, and otherwise another host's.
 import Synchronization
+import TriremeAwaits
 import TriremeRuntime
 
 final class NearestLink: ShardLink {
@@ -47,6 +48,24 @@ final class NearestLink: ShardLink {
             }
         }
         return try await remoteLink().read(query, strength, timeout: timeout)
+    }
+
+    func call(deadline: Deadline?, timeout: Duration?) -> Call? {
+        guard let replica = try? own() else { return (try? remoteLink())?.call(deadline: deadline, timeout: timeout) }
+        return try? (
+            replica.call(id: nil, deadline: deadline, durability: .quorum, whenFull: .wait, timeout: timeout), replica
+        )
+    }
+    func call(reading strength: ReadStrength, timeout: Duration?) -> Call? {
+        guard let replica = try? own() else { return (try? remoteLink())?.call(reading: strength, timeout: timeout) }
+        return try? (replica.call(reading: strength, timeout: timeout), replica)
+    }
+    func detour(after error: TriremeError, at handle: AnyObject) throws(TriremeError) -> any ShardLink {
+        guard let replica = handle as? Replica else {
+            return try (remote.withLock { $0 }!).detour(after: error, at: handle)
+        }
+        guard leaves(replica, after: error) else { throw error }
+        return try remoteLink()
     }
 
     private func leaves(_ replica: Replica, after error: TriremeError) -> Bool {

@@ -6,11 +6,14 @@ package struct Retries {
     private static let longestPause: Duration = .milliseconds(100)
 
     private let timeout: Duration?
-    private let begin: ContinuousClock.Instant = Tasks.now
+    private let begin: ContinuousClock.Instant
     private var attemptBegin: ContinuousClock.Instant?
     private var attempts: Int = 0
 
-    package init(timeout: Duration?) { self.timeout = timeout.map { min(max(.zero, $0), .seconds(1 << 32)) } }
+    /// - Parameter elapsed: since the first attempt began.
+    package init(timeout: Duration?, elapsed: Duration = .zero) {
+        (self.timeout, begin) = (timeout.map { min(max(.zero, $0), .seconds(1 << 32)) }, Tasks.now - elapsed)
+    }
 
     /// For the next attempt.
     package var timeLeft: Duration? { timeout.map { max(.zero, $0 - begin.duration(to: attemptBegin ?? begin)) } }

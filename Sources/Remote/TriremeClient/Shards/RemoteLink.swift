@@ -1,4 +1,5 @@
 // How a client reaches one shard on other hosts.
+import TriremeAwaits
 import TriremeClientProtocol
 
 extension ShardMap {
@@ -69,6 +70,15 @@ private struct RemoteLink: ShardLink {
         async throws(TriremeError) -> Reply
     {
         do { return try await cluster.readWithPosition(query, strength, timeout: timeout) } catch { throw named(error) }
+    }
+    func call(deadline: Deadline?, timeout: Duration?) -> Call? {
+        try? (cluster.thread.call(deadline: deadline, timeout: timeout), cluster)
+    }
+    func call(reading strength: ReadStrength, timeout: Duration?) -> Call? {
+        try? (cluster.thread.call(reading: strength, timeout: timeout), cluster)
+    }
+    func detour(after error: TriremeError, at handle: AnyObject) throws(TriremeError) -> any ShardLink {
+        throw named(error)
     }
     func follow(_ kind: FeedKind, from start: FeedStart) -> any ShardSource {
         RemoteSubscription(to: kind, from: start, of: cluster)

@@ -1,4 +1,5 @@
 // Sends a typed service's commands and queries to the shards of their keys, and runs its transactions.
+import TriremeAwaits
 
 @usableFromInline package final class ServiceRouter<Service: ShardedService>: Sendable {
     private static var commandsMaximum: Int { 256 }
@@ -27,27 +28,38 @@
     package nonisolated(nonsending) func submit(_ command: Service.Command, deadline: Deadline?, timeout: Duration?)
         async throws(TriremeError) -> (reply: Service.Reply, position: CommandPosition)
     {
+        let isKeyed: Bool = home == nil || !commutes(command)
+        let first: FirstAttempt? = isKeyed ? begin(Service.key(of: command).range, deadline, timeout) : nil
+        if let call = first?.call, let handle = first?.handle {
+            coder.fill(call, with: command)
+            await call.run(keeping: handle)
+            if let reply = call.value(coder.wires.reply) { return (reply, call.position) }
+        }
         let bytes: [UInt8] = coder.wires.command.encode(command)
-        let key: ShardKey? = home != nil && commutes(command) ? nil : Service.key(of: command)
-        let (reply, position): ([UInt8], CommandPosition) = try await submit(bytes, by: key, deadline, timeout)
+        let (reply, position): ([UInt8], CommandPosition) = try await submit(
+            bytes, by: isKeyed ? Service.key(of: command) : nil, deadline, timeout, after: first)
         if let value = reply.withUnsafeBytes(coder.wires.reply.value) { return (value, position) }
         return (try coder.reply(reply, to: bytes), position)
+    }
+    @usableFromInline func begin(_ range: Int, _ deadline: Deadline?, _ timeout: Duration?) -> FirstAttempt? {
+        usage?.note(range)
+        return FirstAttempt(at: router.atlas.owner(ofRange: range), of: router) {
+            $0.call(deadline: deadline, timeout: timeout)
+        }
     }
     @usableFromInline func commutes(_ command: Service.Command) -> Bool { shares?.commutes(command) == true }
 
     /// - Parameter key: `nil` for the home shard.
     @usableFromInline nonisolated(nonsending) func submit(
-        _ bytes: [UInt8], by key: ShardKey?, _ deadline: Deadline?, _ timeout: Duration?
+        _ bytes: [UInt8], by key: ShardKey?, _ deadline: Deadline?, _ timeout: Duration?, after first: FirstAttempt?
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
         do throws(TriremeError) {
             guard let key else {
                 guard let home else { preconditionFailure("a command has neither a key nor a home") }
                 return try await router.link(to: home).submit(bytes, deadline: deadline, timeout: timeout)
             }
-            let range: Int = key.range
-            usage?.note(range)
             return try await router.submit(
-                bytes, range: range, deadline: deadline, timeout: timeout, notice: replyNotice,
+                bytes, range: key.range, deadline: deadline, timeout: timeout, after: first, notice: replyNotice,
                 claim: { KeyClaim(KeyLock(key.lock, isShared: false), through: coordinator) })
         } catch {
             throw coder.explain(error, of: bytes)
@@ -59,12 +71,28 @@
         async throws(TriremeError) -> (answer: Service.Answer, position: CommandPosition)
     {
         if hasShares { try checkReadsNoShare(query) }
+        let first: FirstAttempt? = begin(Service.key(ofQuery: query).range, reading: strength, timeout)
+        if let call = first?.call, let handle = first?.handle {
+            coder.wires.query.withBytes(of: query) { call.fill($0) }
+            await call.run(keeping: handle)
+            if let answer = call.value(coder.wires.answer) { return (answer, call.position) }
+        }
         let bytes: [UInt8] = coder.wires.query.encode(query)
         let (answer, position): ([UInt8], CommandPosition) = try await read(
-            bytes, by: Service.key(ofQuery: query), strength, timeout)
+            bytes, by: Service.key(ofQuery: query), strength, timeout, after: first)
         if let value = answer.withUnsafeBytes(coder.wires.answer.value) { return (value, position) }
         return (try coder.answer(answer, to: bytes), position)
     }
+    @usableFromInline func begin(_ range: Int, reading strength: ReadStrength, _ timeout: Duration?) -> FirstAttempt? {
+        usage?.note(range)
+        // ◆ After a move, the router may have to read more strongly than the caller has asked.
+        guard !mayHaveMoved(since: strength), router.atlas.move(ofRange: range) == nil else { return nil }
+        return FirstAttempt(at: router.atlas.founder(ofRange: range), of: router) {
+            $0.call(reading: strength, timeout: timeout)
+        }
+    }
+    private func mayHaveMoved(since strength: ReadStrength) -> Bool { strength.position != nil && isMovable }
+
     @usableFromInline func checkReadsNoShare(_ query: Service.Query) throws(TriremeError) {
         guard shares?.readsShare(query) == true else { return }
         throw TriremeError(
@@ -72,14 +100,13 @@
     }
 
     @usableFromInline nonisolated(nonsending) func read(
-        _ bytes: [UInt8], by key: ShardKey, _ strength: ReadStrength, _ timeout: Duration?
+        _ bytes: [UInt8], by key: ShardKey, _ strength: ReadStrength, _ timeout: Duration?, after first: FirstAttempt?
     ) async throws(TriremeError) -> (reply: [UInt8], position: CommandPosition) {
-        let range: Int = key.range
-        usage?.note(range)
         do throws(TriremeError) {
             return try await router.read(
-                bytes, range: range, strength, timeout: timeout, mayHaveMoved: strength.position != nil && isMovable,
-                notice: answerNotice, claim: { KeyClaim(KeyLock(key.lock, isShared: true), through: coordinator) })
+                bytes, range: key.range, strength, timeout: timeout, mayHaveMoved: mayHaveMoved(since: strength),
+                after: first, notice: answerNotice,
+                claim: { KeyClaim(KeyLock(key.lock, isShared: true), through: coordinator) })
         } catch {
             throw coder.explain(error, ofQuery: bytes)
         }

@@ -6,11 +6,16 @@ extension ShardRouter {
 
     /// The link repeats a command at its own shard until that one answers. Only a notice sends it to another one ◆.
     package nonisolated(nonsending) func submit(
-        _ command: [UInt8], range: Int, deadline: Deadline?, timeout: Duration?, notice: NoticeReader = { _ in nil },
-        claim: () -> KeyClaim? = { nil }
+        _ command: [UInt8], range: Int, deadline: Deadline?, timeout: Duration?, after first: FirstAttempt? = nil,
+        notice: NoticeReader = { _ in nil }, claim: () -> KeyClaim? = { nil }
     ) async throws(TriremeError) -> ShardLink.Reply {
-        try await following(range, timeout: timeout, notice, claim) { (timeLeft) throws(TriremeError) in
-            try await link(to: atlas.move(ofRange: range)?.shard, of: range).submit(
+        try await following(range, timeout: timeout, first, notice, claim) { (first, timeLeft) throws(TriremeError) in
+            if let first {
+                return try await first.outcome { (link) throws(TriremeError) in
+                    try await link.submit(command, deadline: deadline, timeout: timeLeft)
+                }
+            }
+            return try await link(to: atlas.move(ofRange: range)?.shard, of: range).submit(
                 command, deadline: deadline, timeout: timeLeft)
         }
     }
@@ -19,9 +24,14 @@ extension ShardRouter {
     ///   has not heard of.
     package nonisolated(nonsending) func read(
         _ query: [UInt8], range: Int, _ strength: ReadStrength, timeout: Duration?, mayHaveMoved: Bool = false,
-        notice: NoticeReader = { _ in nil }, claim: () -> KeyClaim? = { nil }
+        after first: FirstAttempt? = nil, notice: NoticeReader = { _ in nil }, claim: () -> KeyClaim? = { nil }
     ) async throws(TriremeError) -> ShardLink.Reply {
-        try await following(range, timeout: timeout, notice, claim) { (timeLeft) throws(TriremeError) in
+        try await following(range, timeout: timeout, first, notice, claim) { (first, timeLeft) throws(TriremeError) in
+            if let first {
+                return try await first.outcome { (link) throws(TriremeError) in
+                    try await link.read(query, strength, timeout: timeLeft)
+                }
+            }
             guard let move = atlas.move(ofRange: range) else {
                 let shard = atlas.founder(ofRange: range)
                 let isForeign = mayHaveMoved && strength.position.map { $0.cluster != atlas[shard]?.cluster } == true
@@ -37,17 +47,18 @@ extension ShardRouter {
     }
 
     @inline(__always) private nonisolated(nonsending) func following(
-        _ range: Int, timeout: Duration?, _ readNotice: NoticeReader, _ makeClaim: () -> KeyClaim?,
-        attempt: nonisolated(nonsending) (Duration?) async throws(TriremeError) -> ShardLink.Reply
+        _ range: Int, timeout: Duration?, _ first: FirstAttempt?, _ readNotice: NoticeReader,
+        _ makeClaim: () -> KeyClaim?,
+        attempt: nonisolated(nonsending) (FirstAttempt?, Duration?) async throws(TriremeError) -> ShardLink.Reply
     ) async throws(TriremeError) -> ShardLink.Reply {
-        var retries = Retries(timeout: timeout)
+        var (first, retries) = (first, Retries(timeout: timeout, elapsed: first?.elapsed ?? .zero))
         var claim: KeyClaim?
         defer { claim?.withdraw() }
         while true {
             let notice: ShardNotice
-            let owner = atlas.owner(ofRange: range)
+            let owner = first?.shard ?? atlas.owner(ofRange: range)
             do {
-                let outcome = try await attempt(retries.timeLeft)
+                let outcome = try await attempt(first.take(), retries.timeLeft)
                 guard let found = readNotice(outcome.reply) else { return outcome }
                 notice = found
             } catch {

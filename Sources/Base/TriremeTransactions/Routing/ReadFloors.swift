@@ -1,5 +1,6 @@
 // How fresh a read of a moved key has to be. Any thread.
 import Synchronization
+import TriremeRequests
 
 /// A replica that lags may not have heard of a range's arrival, and would answer that its keys do not exist ◆.
 package final class ReadFloors: Sendable {

@@ -1,9 +1,13 @@
 // What a router needs of one shard, whether its replica is in this process or on another host.
+import TriremeAwaits
 import TriremeConfiguration
+import TriremeRequests
 
 /// Any number of tasks share a link. Making one does not wait for the shard.
 package protocol ShardLink: Sendable {
     typealias Reply = (reply: [UInt8], position: CommandPosition)
+    /// The handle is the replica or the client that takes the call.
+    typealias Call = (call: AwaitedCall, handle: AnyObject)
 
     /// Whether a replica serves the link at present. Only a hint.
     var isConnected: Bool { get }
@@ -14,6 +18,14 @@ package protocol ShardLink: Sendable {
         async throws(TriremeError) -> Reply
     nonisolated(nonsending) func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?)
         async throws(TriremeError) -> Reply
+
+    /// The call with which `submit` would begin, for a caller that fills and awaits it by itself. After `nil`, the caller uses `submit`.
+    func call(deadline: Deadline?, timeout: Duration?) -> Call?
+    /// The same for `read`.
+    func call(reading strength: ReadStrength, timeout: Duration?) -> Call?
+    /// Returns the link at which the request of a failed call goes on, or throws what `submit` and `read` would.
+    func detour(after error: TriremeError, at handle: AnyObject) throws(TriremeError) -> any ShardLink
+
     /// The subscription ends when nobody refers to its source.
     func follow(_ kind: FeedKind, from start: FeedStart) throws(TriremeError) -> any ShardSource
     func close(timeout: Duration) async
@@ -21,6 +33,11 @@ package protocol ShardLink: Sendable {
 
 extension ShardLink {
     package func admit(_ command: [UInt8]) throws(TriremeError) {}
+    package func call(deadline: Deadline?, timeout: Duration?) -> Call? { nil }
+    package func call(reading strength: ReadStrength, timeout: Duration?) -> Call? { nil }
+    package func detour(after error: TriremeError, at handle: AnyObject) throws(TriremeError) -> any ShardLink {
+        throw error
+    }
 }
 
 /// One shard's feed, for a merge.

@@ -1,6 +1,7 @@
 // Finds the shard of a key, and keeps a link to each shard that was used.
 import Synchronization
 import TriremeConfiguration
+import TriremeRequests
 
 package final class ShardRouter: Sendable {
     package let atlas: ShardAtlas
