@@ -1,9 +1,10 @@
 // What routers and movers send, seen by links that lead to two shards without a cluster.
 import Synchronization
 import Testing
+import TriremeAwaits
 import TriremeShards
 
-private final class Link: ShardLink, @unchecked Sendable {
+private final class Link: ShardLink, CallTaker, @unchecked Sendable {
     /// Only used under the lock of `strengths`.
     let shard: LoneShard
     let position: CommandPosition
@@ -12,6 +13,10 @@ private final class Link: ShardLink, @unchecked Sendable {
     let largeRange: Atomic<Int> = Atomic(-1)
     let dropsCommits: Atomic<Bool> = Atomic(false)
     let isLost: Atomic<Bool> = Atomic(false)
+    let givesCalls: Atomic<Bool> = Atomic(false)
+    /// Each call fails with it, and only `stopped` leads to a detour.
+    let callError: Mutex<TriremeError.Code?> = Mutex(nil)
+    let lastTimeout: Mutex<Duration?> = Mutex(nil)
     var isConnected: Bool { true }
 
     init(_ entry: ShardMap.Entry) throws {
@@ -20,6 +25,7 @@ private final class Link: ShardLink, @unchecked Sendable {
     }
 
     func submit(_ command: [UInt8], deadline: Deadline?, timeout: Duration?) throws(TriremeError) -> Reply {
+        lastTimeout.withLock { $0 = timeout }
         if case .commit = command.withUnsafeBytes(TransactionCoding.step), dropsCommits.load(ordering: .relaxed) {
             throw TriremeError(.outcomeUnknown, "dropped")
         }
@@ -44,6 +50,35 @@ private final class Link: ShardLink, @unchecked Sendable {
         throw TriremeError(.internal, "no feeds")
     }
     func close(timeout: Duration) {}
+
+    func call(deadline: Deadline?, timeout: Duration?) -> Call? { call(CallTerms(timeout: timeout)) }
+    func call(reading strength: ReadStrength, timeout: Duration?) -> Call? {
+        call(CallTerms(reading: strength, timeout: timeout))
+    }
+    private func call(_ terms: CallTerms) -> Call? {
+        givesCalls.load(ordering: .relaxed) ? try? (AwaitedCall(terms, to: self), self) : nil
+    }
+    func detour(after error: TriremeError, at handle: AnyObject) throws(TriremeError) -> any ShardLink {
+        guard error.code == .stopped else { throw error }
+        return self
+    }
+    func take(_ reference: Unmanaged<AwaitedCall>) {
+        let call: AwaitedCall = reference.takeRetainedValue()
+        do throws(TriremeError) {
+            if let code = callError.withLock({ $0 }) { throw TriremeError(code, "failed") }
+            let reply: [UInt8] =
+                if let strength = call.terms.strength { try read(call.bytes, strength, timeout: nil).reply } else {
+                    try submit(call.bytes, deadline: nil, timeout: nil).reply
+                }
+            reply.withUnsafeBytes { call.end(with: .reply($0), at: position, through: nil) }
+        } catch {
+            call.refuse(error)
+        }
+    }
+    func take(_ calls: ArraySlice<Unmanaged<AwaitedCall>>, from runner: TaskRunner) { calls.forEach(take) }
+    func error(of reason: Abandonment, isRead: Bool, isInFlight: Bool) -> TriremeError {
+        TriremeError(.outcomeUnknown, "abandoned")
+    }
 }
 
 @Suite struct MoveRoutingTests {
@@ -64,7 +99,20 @@ private final class Link: ShardLink, @unchecked Sendable {
         _ = try await Mover(makeRouter().coordinator, to: 1).move(KeyRanges([ShardKey(7).range]), progress: nil)
     }
 
-    @Test func aWeakReadOfAMovedKeyIsAtLeastAsNewAsTheMove() async throws {
+    @Test func aFailedFirstAttemptIsRepeatedOnlyAtItsLinksDetour() async throws {
+        let router = try makeRouter()
+        links[0].givesCalls.store(true, ordering: .relaxed)
+        links[0].callError.withLock { $0 = .outcomeUnknown }
+        #expect(await thrown { try await router.submit(deposit, deadline: nil, timeout: nil) }?.code == .outcomeUnknown)
+        links[0].callError.withLock { $0 = .stopped }
+        #expect(try await router.query(7, .local, timeout: nil).answer.balance == 100)
+        _ = try await router.submit(deposit, deadline: nil, timeout: .seconds(100))
+        #expect(try await router.query(7, .local, timeout: nil).answer.balance == 105)
+        #expect(try #require(links[0].lastTimeout.withLock { $0 }) < .seconds(100))
+    }
+
+    @Test(arguments: [false, true]) func aWeakReadOfAMovedKeyIsAtLeastAsNewAsTheMove(givesCalls: Bool) async throws {
+        for link in links { link.givesCalls.store(givesCalls, ordering: .relaxed) }
         let router = try makeRouter()
         _ = try await router.submit(deposit, deadline: nil, timeout: nil)
         try await move()

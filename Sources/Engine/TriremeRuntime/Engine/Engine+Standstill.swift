@@ -64,8 +64,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             let since = progress.since ?? now
             progress.since = since
             // Reads have waited for that long, and their empty batch for nearly as long. A command would only get an unknown outcome.
-            let haveReadsWaited =
-                reads.isStalled && !own.maySealEmpty && !(reporting.firing.isUnderWay(now: now) && hearsQuorum)
+            let haveReadsWaited = reads.isStalled && !own.maySealEmpty && !reporting.firing.isUnderWay(now: now)
             guard now - since >= settings.refuseAfterNanoseconds || haveReadsWaited else { return }
             note("clients are refused: \(standstillReason.sentence)\(slowDisksAdvice)")
         }

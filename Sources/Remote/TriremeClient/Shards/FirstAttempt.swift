@@ -22,10 +22,12 @@ import TriremeCore
 
     /// Once the call is over: what its link would have returned.
     nonisolated(nonsending) func outcome(
-        repeating send: nonisolated(nonsending) (any ShardLink) async throws(TriremeError) -> ShardLink.Reply
+        timeout: Duration?,
+        repeating send:
+            nonisolated(nonsending) (any ShardLink, _ timeLeft: Duration?) async throws(TriremeError) -> ShardLink.Reply
     ) async throws(TriremeError) -> ShardLink.Reply {
         do { return (try call.reply(), call.position) } catch {
-            return try await send(link.detour(after: error, at: handle))
+            return try await send(link.detour(after: error, at: handle), timeout.map { max(.zero, $0 - elapsed) })
         }
     }
 }

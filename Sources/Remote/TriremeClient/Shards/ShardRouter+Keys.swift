@@ -11,7 +11,7 @@ extension ShardRouter {
     ) async throws(TriremeError) -> ShardLink.Reply {
         try await following(range, timeout: timeout, first, notice, claim) { (first, timeLeft) throws(TriremeError) in
             if let first {
-                return try await first.outcome { (link) throws(TriremeError) in
+                return try await first.outcome(timeout: timeLeft) { (link, timeLeft) throws(TriremeError) in
                     try await link.submit(command, deadline: deadline, timeout: timeLeft)
                 }
             }
@@ -28,7 +28,7 @@ extension ShardRouter {
     ) async throws(TriremeError) -> ShardLink.Reply {
         try await following(range, timeout: timeout, first, notice, claim) { (first, timeLeft) throws(TriremeError) in
             if let first {
-                return try await first.outcome { (link) throws(TriremeError) in
+                return try await first.outcome(timeout: timeLeft) { (link, timeLeft) throws(TriremeError) in
                     try await link.read(query, strength, timeout: timeLeft)
                 }
             }
