@@ -1,6 +1,7 @@
 // What an embedder sees when its state machine is not deterministic, or its restore loses something.
 import Foundation
 import Logging
+import Synchronization
 import Testing
 import Trireme
 
@@ -34,6 +35,18 @@ private struct Sum: StateMachine {
         let total = try reader.read(UInt64.self)
         digest = forgets ? 0 : total
     }
+}
+
+/// Memory that changes while no command comes.
+private final class Cell: StateMachine, Sendable {
+    let value: Atomic<UInt64> = Atomic(0)
+    var digest: UInt64 { value.load(ordering: .relaxed) }
+
+    func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
+        batch.forEach(replies: &replies) { _, _ in }
+    }
+    func snapshot(to writer: inout SnapshotWriter) throws { try writer.write(digest) }
+    func restore(from reader: inout SnapshotReader) throws { value.store(try reader.read(), ordering: .relaxed) }
 }
 
 @Suite(.serialized, .timeLimit(.minutes(5))) struct DivergenceTests {
@@ -171,6 +184,21 @@ private struct Sum: StateMachine {
         _ = try await add(0, at: cluster.replicas[2]!)
         let reason = await refusal { try await cluster.replicas[2]!.backup(to: cluster.directory + "/b") }
         #expect(reason.contains("may be wrong"))
+    }
+
+    @Test(arguments: [Configuration.Durability.disk, .memory])
+    func aBackupFindsAStateThatHasChangedWhileIdle(durability: Configuration.Durability) async throws {
+        let (cluster, cells): (TestCluster, [Cell]) = (TestCluster(durability: durability), [Cell(), Cell(), Cell()])
+        for id in 0..<3 { try await cluster.start(id, format: true, cells[id]) }
+        let replica: Replica = try #require(cluster.replicas[2])
+        _ = try await replica.submit([1])
+        try await eventually {
+            let report = replica.host.board.report
+            return replica.host.isResting && report.members[2].stateWithoutEvents.lastEqualSlot == report.executedSlot
+        }
+        cells[2].value.store(7, ordering: .relaxed)
+        #expect(await refusal { try await replica.backup(to: cluster.directory + "/b") }.contains("may be wrong"))
+        try await eventually { cells[2].digest == 0 }
     }
 
     @Test func theCommandsBackupWaitsForTheNextComparisonToo() async throws {

@@ -51,9 +51,14 @@ import Trireme
             founder.configurationInForce, id: id, dataDirectory: "\(cluster.directory)/\(id)", joins: true,
             stateMachine: Counter(digest: 50))
         cluster.replicas[id] = joined
+        try await eventually { joined.status.divergence != nil }
+        // Time for a repair and a promotion, neither of which may come.
+        try await Task.sleep(for: .seconds(1))
+        #expect(!joined.host.board.report.isRepairing && founder.members.contains { $0.id == id && $0.isJoining })
+        #expect(try await founder.submit([0]) == [2])
+        try await joined.resync()
         try await eventually { founder.members.contains { $0.id == id && $0.role == .voter && !$0.isJoining } }
-        try await eventually { joined.host.board.report.resyncs.done == 1 }
-        #expect(try await repeating { try await founder.submit([0]) } == [2])
+        #expect(try await repeating { try await founder.submit([0]) } == [3])
     }
 
     @Test func aClusterOutlivesItsFounder() async throws {

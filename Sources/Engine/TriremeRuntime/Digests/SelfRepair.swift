@@ -32,11 +32,12 @@ public struct SelfRepair: Sendable {
     /// The operator has asked for a resync, and so vouches for the replica.
     mutating func leaveToOperator() { (phase, hasRepaired) = (.idle, false) }
 
-    mutating func turn(now: UInt64, comparison: borrowing StateComparison, resync: Resync) -> Step? {
+    /// - Parameter isJoining: a copy would look equal, so the replica would get its vote before a wrong program shows again.
+    mutating func turn(now: UInt64, isJoining: Bool, comparison: borrowing StateComparison, resync: Resync) -> Step? {
         let isOutvoted: Bool = !comparison.majority.isEmpty
         switch phase {
         case .idle:
-            guard isOutvoted, resync.donors == nil else { return nil }
+            guard isOutvoted, !isJoining, resync.donors == nil else { return nil }
             guard now >= nextAt else { return exchange(&hasRepaired, with: false) ? .tell(Self.relapse) : nil }
             phase = .fetching(resync.counts.done)
             return .resync

@@ -146,7 +146,18 @@ package struct StateComparison {
     }
 
     package mutating func addOwn(_ digest: SlotDigest, isCheckpoint: Bool) {
+        let former: SlotDigest = members[me].history.latest
+        if former.slot == digest.slot, digest.slot > 0, former.value != digest.value { takeBack(digest.slot) }
         add(digest, of: me, isCheckpoint: isCheckpoint)
+    }
+
+    /// The state has changed while nothing was executed, as by a flipped bit. Its earlier digest of this slot proves nothing now ◆.
+    private mutating func takeBack(_ slot: UInt64) {
+        members[me].history = DigestHistory()
+        (verdict.lastEqualSlot, provenSlot) = (min(verdict.lastEqualSlot, slot - 1), min(provenSlot, slot - 1))
+        for member in members.indices {
+            members[member].comparison.lastEqualSlot = min(members[member].comparison.lastEqualSlot, slot - 1)
+        }
     }
 
     package mutating func take(_ digests: Digests, from sender: ReplicaID) {

@@ -207,8 +207,9 @@ package struct StateWatch {
     // MARK: Taking another member's state
 
     /// Returns whether the replica has to begin a resync by itself.
-    mutating func wantsRepair(now: UInt64, tally: inout Tally) -> Bool {
-        switch repair?.turn(now: now, comparison: comparison, resync: resync) {
+    mutating func wantsRepair(now: UInt64, core: borrowing ReplicaCore, tally: inout Tally) -> Bool {
+        let isJoining: Bool = core.epochs.current.shape?.joining.contains(settings.core.me) == true
+        switch repair?.turn(now: now, isJoining: isJoining, comparison: comparison, resync: resync) {
         case .resync: return true
         case .tell(let line): tally.note(line)
         case nil: break

@@ -103,7 +103,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 failure = EngineFailure(reason)
             }
         }
-        if states.wantsRepair(now: now, tally: &tally) { resync(from: nil) }
+        if states.wantsRepair(now: now, core: core, tally: &tally) { resync(from: nil) }
         if application.hasSubscribers || execution.timers.dueAt < now + TimerPrompt.deputyNanoseconds {
             core.note(.wantsVotes)
         }
