@@ -127,6 +127,11 @@ public enum Alarm: Hashable, Sendable {
                             ? "; decide whose is right, and \(.run) \(.resyncFrom) at the other one"
                             : "; trireme status there says whether it is outvoted. If no majority agrees, decide whose is right, and \(.run) \(.resyncFrom) at the others")
             }
+            guard !report.shape.joining.contains(ReplicaID(member)) else {
+                return
+                    "state: this new member's state differs from the majority's (\(slots)), so it gets no vote. Give it the same program and initial state as "
+                    + "the others, and restart it. Only if it has those already, \(.run) \(.resync): a wrong program would then get a vote, and differ again"
+            }
             let cause =
                 state.lastEqualSlot > 0
                 ? ""

@@ -208,7 +208,9 @@ package struct StateWatch {
 
     /// Returns whether the replica has to begin a resync by itself.
     mutating func wantsRepair(now: UInt64, core: borrowing ReplicaCore, tally: inout Tally) -> Bool {
-        let isJoining: Bool = core.epochs.current.shape?.joining.contains(settings.core.me) == true
+        // A joiner may differ before it has reached the epoch that adds it.
+        let isJoining: Bool =
+            !core.membership.isLatest || core.epochs.current.shape?.joining.contains(settings.core.me) == true
         switch repair?.turn(now: now, isJoining: isJoining, comparison: comparison, resync: resync) {
         case .resync: return true
         case .tell(let line): tally.note(line)

@@ -166,13 +166,15 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         let requests = reactor.requests.take()
         for request in requests { take(request) }
         engine.askForSnapshot(request: snapshotRequest)
-        pursueErrands(now: now)
+        let images: [ImageErrand] = pursueErrands(now: now)
         if let stranger = engine.network.strangers.takeNotice(now: now) {
             reactor.observer.note(.unknownSender(stranger, engine.network.options))
         }
         if let change = engine.network.takePathChange(now: now) { reactor.observer.note(.pathChanged(change)) }
         reporter.report(&engine, board: reactor.board, now: now)
         pages.publish(reporter.report, engine: &engine, ring: ring, application: neighbours.application, now: now)
+        // Only after the report, since a backup judges its image by that.
+        finish(images, now: now)
         if !requests.isEmpty { engine.rounds.isWanted = true }
         return engine.rounds.isWanted
     }
@@ -194,7 +196,8 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         }
     }
 
-    private mutating func pursueErrands(now: UInt64) {
+    /// Returns the images that somebody waits for.
+    private mutating func pursueErrands(now: UInt64) -> [ImageErrand] {
         let open = reactor.errands.withLock { errands in
             errands.dropFinished()
             return errands
@@ -209,7 +212,11 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         }
         engine.snapshots.postpone(!open.moments.isEmpty)
         for moment in open.moments where moment.pursue(&engine, now: now) { lookAt = now + Rounds.everyNanoseconds }
-        for errand in open.images {
+        return open.images
+    }
+
+    private mutating func finish(_ images: [ImageErrand], now: UInt64) {
+        for errand in images {
             errand.note(
                 isWriting: engine.snapshots.inFlight != nil, failures: engine.snapshots.failures.report, now: now)
             guard let file = engine.snapshotInMemory(from: errand.slot(executed: engine.core.executor.slot)),
