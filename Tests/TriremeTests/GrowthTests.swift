@@ -2,6 +2,8 @@
 import Foundation
 import Testing
 import Trireme
+import TriremeReports
+import TriremeRuntime
 
 @Suite(.serialized, .timeLimit(.minutes(5))) struct GrowthTests {
     /// On a busy machine a member may look absent for a moment, and every change may be repeated.
@@ -56,6 +58,13 @@ import Trireme
         try await Task.sleep(for: .seconds(1))
         #expect(!joined.host.board.report.isRepairing && founder.members.contains { $0.id == id && $0.isJoining })
         #expect(try await founder.submit([0]) == [2])
+        try await eventually { founder.host.board.report.members[id].isOutvoted }
+        let reports: [ReplicaReport] = [founder, joined].map(\.host.board.report)
+        for advice in reports.map(Alarm.stateDiffers(member: id).sentence) + [
+            try #require(reports[0].members[id].defect)
+        ] {
+            #expect(advice.text.contains("restart it with their program"))
+        }
         try await joined.resync()
         try await eventually { founder.members.contains { $0.id == id && $0.role == .voter && !$0.isJoining } }
         #expect(try await repeating { try await founder.submit([0]) } == [3])

@@ -119,6 +119,11 @@ public enum Alarm: Hashable, Sendable {
                     + "or get some twice. Look for events that are not deterministic, such as those in the order of a Dictionary. Then \(.run) \(.resyncFrom) "
                     + "at each member whose events are wrong, before you restart it: a restart only ends this alarm"
             }
+            if report.shape.joining.contains(ReplicaID(member)),
+                member == report.me || !report.members[report.me].state.differs
+            {
+                return "state: member \(member) joins, and \(ReplicaReport.Member.joinerDefect) (\(slots))"
+            }
             guard member == report.me else {
                 return "state: the states of replica \(member) and this replica differ (\(slots))"
                     + (report.members[report.me].state.differs
@@ -126,11 +131,6 @@ public enum Alarm: Hashable, Sendable {
                         : report.ids.count == 2
                             ? "; decide whose is right, and \(.run) \(.resyncFrom) at the other one"
                             : "; trireme status there says whether it is outvoted. If no majority agrees, decide whose is right, and \(.run) \(.resyncFrom) at the others")
-            }
-            guard !report.shape.joining.contains(ReplicaID(member)) else {
-                return
-                    "state: this new member's state differs from the majority's (\(slots)), so it gets no vote. Give it the same program and initial state as "
-                    + "the others, and restart it. Only if it has those already, \(.run) \(.resync): a wrong program would then get a vote, and differ again"
             }
             let cause =
                 state.lastEqualSlot > 0

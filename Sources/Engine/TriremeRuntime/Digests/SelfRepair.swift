@@ -32,7 +32,7 @@ public struct SelfRepair: Sendable {
     /// The operator has asked for a resync, and so vouches for the replica.
     mutating func leaveToOperator() { (phase, hasRepaired) = (.idle, false) }
 
-    /// - Parameter isJoining: a copy would look equal, so the replica would get its vote before a wrong program shows again.
+    /// - Parameter isJoining: such a replica does not repair itself. Its copy would look equal, so even a wrong program would get a vote.
     mutating func turn(now: UInt64, isJoining: Bool, comparison: borrowing StateComparison, resync: Resync) -> Step? {
         let isOutvoted: Bool = !comparison.majority.isEmpty
         switch phase {

@@ -101,8 +101,12 @@ public struct ReplicaReport: Sendable, Equatable {
         public var isDiskStill: Bool { diskNanoseconds >= Self.standstillNanoseconds }
         public var isClockWrong: Bool { (clockOffsetNanoseconds ?? 0).magnitude / 1_000 > AgreedClock.tolerance }
         public var isAcceptor: Bool { role == .voter || role == .witness }
+        /// After a resync, a wrong program would look equal and get its vote.
+        package static let joinerDefect: Sentence =
+            "has a state that differs from the voters': restart it with their program and initial state, and only if it has those already, \(.run) \(.resync) there"
         /// Why the cluster cannot rely on it, although it runs and may vote. The words follow "member 2".
         package var defect: Sentence? {
+            if isOutvoted, isJoining { return Self.joinerDefect }
             if isOutvoted { return "has a state that differs from the majority's: \(.run) \(.resync) there" }
             if fault == .fullLog { return "has a full log: check its disk and its snapshots" }
             if fault == .narrowPath {
