@@ -3,6 +3,7 @@
 
 - Every link in a Markdown file leads to a file, and to a heading if it has an anchor.
 - Every page, anchor and protocol section that any file names exists. That covers comments, messages, help and scripts.
+- The protocol's index leads to each of its numbered sections, and no two have one number.
 - The README leads to every page of the manual.
 - The table of errors has every code.
 - No page of the manual outside Internals has much more than 1,500 words of prose.
@@ -18,6 +19,7 @@ from typing import Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PROTOCOL = "docs/internals/protocol.md"
+PROTOCOL_PAGES = "docs/internals/protocol/"
 ERRORS = "docs/reference/errors.md"
 ERROR_CODES = "Sources/Base/TriremeConfiguration/TriremeError.swift"
 # A longer page usually has a second topic. The slack lets a full page take a correction without being split.
@@ -85,9 +87,25 @@ def broken_links() -> Iterator[str]:
                 yield f"{page}:{number}: {target} has no heading #{anchor}"
 
 
+def protocol_sections() -> list[tuple[str, str, str]]:
+    """The number, the page and the anchor of each numbered section."""
+    headings = ((page, anchor) for page in pages() if page.startswith(PROTOCOL_PAGES) for anchor in sorted(anchors(page)))
+    return [(match[1], page, anchor) for page, anchor in headings if (match := re.match(r"(\d+)-", anchor))]
+
+
+def unlisted_sections() -> Iterator[str]:
+    listed, seen = {(target, anchor) for _, target, anchor in links(PROTOCOL)}, set()
+    for number, page, anchor in protocol_sections():
+        if (page, anchor) not in listed:
+            yield f"{PROTOCOL}: the index lacks {page}#{anchor}"
+        if number in seen:
+            yield f"{page}: the protocol has another section {number}"
+        seen.add(number)
+
+
 def broken_mentions() -> Iterator[str]:
     """A mention may leave out the first folders of a page's path."""
-    sections = {anchor.partition("-")[0] for anchor in anchors(PROTOCOL)}
+    sections = {number for number, _, _ in protocol_sections()}
     # A release's header stays as it was.
     for path in (path for path in files() if path != "Tests/Compatibility/C/trireme.h"):
         for number, line in enumerate(read(path).splitlines(), 1):
@@ -143,7 +161,7 @@ def long_pages() -> Iterator[str]:
 
 
 def main() -> int:
-    found = [*broken_links(), *broken_mentions(), *unreachable_pages(), *missing_errors(), *long_pages()]
+    found = [*broken_links(), *broken_mentions(), *unlisted_sections(), *unreachable_pages(), *missing_errors(), *long_pages()]
     print(*found, f"{len(pages())} pages, {len(found)} problems", sep="\n")
     return 1 if found else 0
 

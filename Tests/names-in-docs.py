@@ -38,8 +38,8 @@ SWIFT_TOKEN = re.compile(r"`?(\w+)`?|\S|\n")
 SWIFT_TEXT = re.compile(r'//[^\n]*|/\*.*?\*/|(#+)(?:".*?"|/.*?/)\1|"""|"|[()]', re.S)
 TYPE_KEYWORDS = {"struct", "class", "enum", "actor", "protocol", "extension"}
 
-PROTOCOL = "docs/internals/protocol.md"
-UNBUILT_SECTIONS = {"13. Open"}
+PROTOCOL_PAGES = ("docs/internals/protocol.md", "docs/internals/protocol/")
+SECTIONS_WITHOUT_CODE = {"Sections", "13. Open"}
 NAME_LIST = r"`[\w+.]+`(?:, `[\w+.]+`)*"
 WORD_PAIR = r'"[^"`\n]+" is `[\w.]+`'
 ENDING = re.compile(
@@ -279,13 +279,13 @@ def test_problems(names: list[str], declarations: Declarations) -> Iterator[str]
 
 
 def ending_problems(page: str, declarations: Declarations) -> Iterator[str]:
-    for number, title, paragraph in last_paragraphs(page):
-        place = f'{PROTOCOL}:{number}: section "{title}"'
+    for number, title, paragraph in last_paragraphs(read(page)):
+        place = f'{page}:{number}: section "{title}"'
         if ending := ENDING.fullmatch(paragraph.replace("\n>   ", " ")):
             code, words, files, tests = (re.findall(r"`([^`]+)`", line) for line in ending.groups(""))
             for problem in (*code_problems(code + words, files, declarations), *test_problems(tests, declarations)):
                 yield f"{place}: {problem}"
-        elif title not in UNBUILT_SECTIONS:
+        elif title not in SECTIONS_WITHOUT_CODE:
             yield f"{place} does not end with Code, Files and Tests in the form that Tests/names-in-docs.py describes"
 
 
@@ -303,7 +303,7 @@ def main() -> int:
         for page in pages
         for number, line in enumerate(read(page).splitlines(), 1)
         for problem in problems(line, options, targets, declarations)]
-    found += ending_problems(read(PROTOCOL), declarations)
+    found += [problem for page in pages if page.startswith(PROTOCOL_PAGES) for problem in ending_problems(page, declarations)]
     print(*found, f"{len(pages)} pages, {len(found)} problems", sep="\n")
     return 1 if found else 0
 

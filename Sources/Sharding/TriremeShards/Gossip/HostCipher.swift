@@ -1,4 +1,4 @@
-// Protects what hosts send each other with the key of the members' datagrams (docs/internals/protocol.md, §22). Any thread.
+// Protects what hosts send each other with the key of the members' datagrams (PROTOCOL §22). Any thread.
 import Synchronization
 import TriremeClientProtocol
 
