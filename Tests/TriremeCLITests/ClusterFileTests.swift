@@ -87,16 +87,39 @@ import TriremeTerminal
         #expect(refusal(Self.file("\"timeouts\": {\"electionMaxMilliseconds\": 30}")).contains("1000 ... 600000"))
     }
 
-    /// The file of docs/reference/cluster-file.md names the settings with their defaults.
-    @Test func theManualsFileHasTheDefaults() throws {
-        let manual = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-            .deletingLastPathComponent().appendingPathComponent("docs/reference/cluster-file.md")
-        let text = try String(contentsOf: manual, encoding: .utf8).components(separatedBy: "```json\n")
-        let configuration = try parse(try #require(text.dropFirst().first?.components(separatedBy: "```")[0]))
-        #expect(
-            configuration
-                == Configuration(
-                    clusterID: configuration.clusterID, members: configuration.members, interface: "eth0"))
+    private func reference() throws -> String {
+        let path = URL(fileURLWithPath: #filePath + "/../../../docs/reference/cluster-file.md").standardized
+        return try String(contentsOf: path, encoding: .utf8)
+    }
+    /// The first two cells of each row in the tables of settings.
+    private func rows(in text: String) -> [(names: [String], defaultValue: String)] {
+        text.components(separatedBy: "\n").filter { $0.hasPrefix("| `") }.map { row in
+            let cells = row.components(separatedBy: " | ")
+            return (cells[0].filter { !"|` ".contains($0) }.components(separatedBy: ","), cells[1])
+        }
+    }
+
+    @Test func theReferenceListsEachSettingInItsTier() throws {
+        let sections = try reference().components(separatedBy: "\n### ").dropFirst()
+        #expect(sections.map { $0.components(separatedBy: "\n")[0] } == SettingTier.allCases.map(\.rawValue))
+        for (tier, section) in zip(SettingTier.allCases, sections) {
+            #expect(rows(in: section).flatMap { $0.names }.sorted() == ClusterSchema.names(in: tier).sorted())
+        }
+        #expect(ClusterSchema.names(in: .basic).count <= 15)
+    }
+
+    /// A default in backticks is JSON. Adding it to the reference's example must change nothing.
+    @Test func theReferenceHasTheDefaults() throws {
+        let text = try reference()
+        let rest = try #require(text.components(separatedBy: "```json\n{").dropFirst().first)
+        let example = rest.components(separatedBy: "```")[0]
+        let plain = try parse("{" + example)
+        let literals = rows(in: text).filter { $0.defaultValue.hasPrefix("`") && $0.defaultValue.hasSuffix("`") }
+        #expect(!literals.isEmpty)
+        for (names, defaultValue) in literals where !names[0].contains("[") {
+            let setting = "\"\(names[0])\": \(defaultValue.dropFirst().dropLast())"
+            #expect(try parse("{\(setting),\(example)") == plain, "\(setting)")
+        }
     }
 
     @Test func everySettingIsTaken() throws {

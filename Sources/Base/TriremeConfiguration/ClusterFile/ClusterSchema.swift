@@ -1,4 +1,4 @@
-// Which settings a cluster file may hold, and of which kind. Unknown ones are refused with the nearest that is known.
+// Which settings a cluster file may hold, of which kind, and in which tier. Unknown ones are refused with the nearest that is known.
 
 enum SettingKind: String {
     case string = "a string"
@@ -14,30 +14,69 @@ enum SettingKind: String {
     }
 }
 
-enum ClusterSchema {
-    /// `*` stands for a place in a list.
-    static let settings: [(path: String, kind: SettingKind, isRequired: Bool)] = [
+/// Who needs a setting. The reference lists the tiers in this order, so that a new user can stop after the first.
+package enum SettingTier: String, CaseIterable {
+    /// Most clusters set some of these. There are at most 15.
+    case basic = "Basic"
+    /// Fits a cluster to its network, machines and load, or switches on a feature.
+    case tuning = "Tuning"
+    /// Helps through a failure, an upgrade or a faulty state machine.
+    case rescue = "Rescue"
+    /// Records changes of the members and shards. Users do not edit these.
+    case writtenByTrireme = "Written by Trireme"
+}
+
+package enum ClusterSchema {
+    /// In a path, `*` stands for a place in a list.
+    private typealias Row = (path: String, kind: SettingKind, isRequired: Bool)
+
+    private static let settings = SettingTier.allCases.flatMap { rows(in: $0) }
+
+    /// The settings of one tier, spelled as in messages and in the reference: `members[…].site`.
+    package static func names(in tier: SettingTier) -> [String] {
+        rows(in: tier).map {
+            ($0.path.hasSuffix(".*") ? String($0.path.dropLast(2)) : $0.path).replacing(".*", with: "[…]")
+        }
+    }
+
+    private static func rows(in tier: SettingTier) -> [Row] {
+        switch tier {
+        case .basic: basic
+        case .tuning: tuning
+        case .rescue: rescue
+        case .writtenByTrireme: writtenByTrireme
+        }
+    }
+
+    private static let basic: [Row] = [
         ("clusterID", .string, true),
         ("members.*.id", .integer, true),
         ("members.*.address", .string, true),
-        ("members.*.bindAddress", .string, false),
-        ("members.*.role", .string, false),
         ("members.*.respPort", .integer, false),
-        ("members.*.formerAddress", .string, false),
         ("members.*.adminAddress", .string, false),
+        ("durability", .string, false),
+        ("allowSingleCopy", .boolean, false),
+        ("keyFile", .string, false),
+        ("encryption", .string, false),
+        ("usersFile", .string, false),
+        ("tls.certificate", .string, false),
+        ("tls.privateKey", .string, false),
+        ("tls.authority", .string, false),
+        ("access", .string, false),
+    ]
+
+    private static let tuning: [Row] = [
+        ("members.*.bindAddress", .string, false),
         ("members.*.benchAddress", .string, false),
         ("members.*.site", .string, false),
         ("members.*.publicKey", .string, false),
         ("members.*.logDevice", .string, false),
-        ("members.*.pollLogDevice", .boolean, false),
         ("members.*.clientPort", .integer, false),
         ("members.*.disks.*", .string, false),
         ("members.*.clientAddresses.*", .string, false),
         ("shards.*.id", .integer, false),
         ("shards.*.ranges", .integers, false),
         ("shards.*.members.*.host", .integer, false),
-        ("shards.*.members.*.id", .integer, false),
-        ("shards.*.members.*.role", .string, false),
         ("shards.*.members.*.address", .string, false),
         ("shards.*.members.*.logDevice", .string, false),
         ("shards.*.disk", .integer, false),
@@ -46,20 +85,12 @@ enum ClusterSchema {
         ("shards.*.ordering", .string, false),
         ("shards.*.sequencer", .string, false),
         ("shards.*.interface", .string, false),
-        ("shards.*.epoch", .integer, false),
-        ("shards.*.founded.members", .integer, false),
-        ("shards.*.founded.quorums", .integers, false),
-        ("removedShards.*", .string, false),
-        ("epoch", .integer, false),
-        ("founded.members", .integer, false),
-        ("founded.quorums", .integers, false),
         ("interface", .string, false),
         ("group.address", .string, false),
         ("group.port", .integer, false),
         ("group.ttl", .integer, false),
         ("dscp", .integer, false),
         ("quorums", .integers, false),
-        ("durability", .string, false),
         ("dissemination", .string, false),
         ("compression", .string, false),
         ("mtu", .integer, false),
@@ -74,7 +105,6 @@ enum ClusterSchema {
         ("execution", .string, false),
         ("announcedMembers", .integer, false),
         ("gatherVotes", .boolean, false),
-        ("allowSingleCopy", .boolean, false),
         ("allowMemoryFileSystem", .boolean, false),
         ("operable", .boolean, false),
         ("log.segmentMebibytes", .integer, false),
@@ -91,10 +121,21 @@ enum ClusterSchema {
         ("feeds.holdBytes", .integer, false),
         ("windowBatches", .integer, false),
         ("sealAfterMicroseconds", .integer, false),
-        ("pollMicroseconds", .integer, false), ("rangesFollowSeconds", .integer, false),
+        ("pollMicroseconds", .integer, false),
+        ("rangesFollowSeconds", .integer, false),
         ("busyPollMicroseconds", .integer, false),
         ("refuseAfterMilliseconds", .integer, false),
         ("catchUpPercent", .integer, false),
+        ("maximumReplyBytes", .integer, false),
+        ("pinThreads", .boolean, false),
+        ("pinnedCPUs", .integers, false),
+        ("tls.clientAuthority", .string, false),
+        ("controlGroup", .string, false),
+    ]
+
+    private static let rescue: [Row] = [
+        ("members.*.formerAddress", .string, false),
+        ("members.*.pollLogDevice", .boolean, false),
         ("level", .integer, false),
         ("readmit", .string, false),
         ("onDivergence", .string, false),
@@ -102,18 +143,19 @@ enum ClusterSchema {
         ("acceptsReplayThroughSlot", .integer, false),
         ("skipsLostCommands", .boolean, false),
         ("strictReplies", .boolean, false),
-        ("maximumReplyBytes", .integer, false),
-        ("pinThreads", .boolean, false),
-        ("pinnedCPUs", .integers, false),
-        ("keyFile", .string, false),
-        ("encryption", .string, false),
-        ("usersFile", .string, false),
-        ("tls.certificate", .string, false),
-        ("tls.privateKey", .string, false),
-        ("tls.authority", .string, false),
-        ("tls.clientAuthority", .string, false),
-        ("access", .string, false),
-        ("controlGroup", .string, false),
+    ]
+
+    private static let writtenByTrireme: [Row] = [
+        ("members.*.role", .string, false),
+        ("shards.*.members.*.id", .integer, false),
+        ("shards.*.members.*.role", .string, false),
+        ("shards.*.epoch", .integer, false),
+        ("shards.*.founded.members", .integer, false),
+        ("shards.*.founded.quorums", .integers, false),
+        ("removedShards.*", .string, false),
+        ("epoch", .integer, false),
+        ("founded.members", .integer, false),
+        ("founded.quorums", .integers, false),
     ]
 
     /// What is wrong with a file's settings, or `nil`.
