@@ -51,7 +51,7 @@ let core = layer("Sources/Core", module("TriremeCore"))
 let base = layer(
     "Sources/Base",
     module("TriremeConfiguration", "TriremeCore"),
-    module("TriremeStateMachine"),
+    module("TriremeStateMachine", "CTriremeMemory"),
     module("TriremeWire", "CTriremeMemory", "TriremeStateMachine"),
     .target(name: "CTriremeClock"),
     .target(name: "CTriremeMemory"),

@@ -46,6 +46,7 @@ struct ScatteredTimers: Sendable {
             parts = [exchange(&few, with: TimerPart())]
         }
         let part: Int = part(of: entry.id)
+        parts[part].order.prefetchEnd()
         let former: UInt64? = parts[part].update(entry)
         if case let first = winners[leaves + part], entry < first || entry.id == first.id { review(part) }
         if former == nil { countInParts += 1 }
@@ -55,9 +56,16 @@ struct ScatteredTimers: Sendable {
 
     private mutating func removeAmongMany(_ id: UInt64) -> UInt64? {
         let part: Int = part(of: id)
+        parts[part].order.prefetchEnd()
         guard let time = parts[part].remove(id) else { return nil }
         countInParts -= 1
-        if countInParts == 0 { (parts, winners) = ([], []) } else if winners[leaves + part].id == id { review(part) }
+        if countInParts == 0 {
+            (parts, winners) = ([], [])
+        } else if winners[leaves + part].id == id {
+            review(part)
+            // The earliest timer most often goes next.
+            parts[self.part(of: winners[1].id)].table.prefetch(winners[1].id)
+        }
         return time
     }
 

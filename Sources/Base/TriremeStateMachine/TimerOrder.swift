@@ -1,4 +1,5 @@
 // Finds the earliest timer.
+import CTriremeMemory
 
 /// Timers with one lifetime, such as leases, come in the order in which they fire. A queue takes those, and a binary heap takes the others.
 ///
@@ -13,6 +14,14 @@ struct TimerOrder: Sendable {
 
     @inline(__always) var first: Entry? {
         head < queue.count ? min(queue[head], heap.first ?? queue[head]) : heap.first
+    }
+
+    /// Starts to load the heap's last entry and two above it. That cache miss then overlaps with the table's.
+    @inline(__always) func prefetchEnd() {
+        heap.withUnsafeBufferPointer { entries in
+            guard let base = entries.baseAddress else { return }
+            for level in 0..<3 { trm_prefetch_line(base + entries.count &>> level) }
+        }
     }
 
     /// The table has the entry already.
@@ -89,6 +98,10 @@ struct TimerOrder: Sendable {
         var (place, child): (Int, Int) = (start, 2 &* start &+ 1)
         // Most entries belong near the leaves. So the hole goes down all the way, with one comparison a level, and then rises.
         while child < entries.count {
+            // The loop has no branch to guess, so the CPU does not load the eight entries two levels down by itself.
+            entries.withUnsafeBufferPointer { all in
+                for step in 0..<3 { trm_prefetch_line(all.baseAddress.unsafelyUnwrapped + (4 &* (child &+ step) &+ 3)) }
+            }
             if child &+ 1 < entries.count {
                 child &+= entries[unchecked: child &+ 1] < entries[unchecked: child] ? 1 : 0
             }

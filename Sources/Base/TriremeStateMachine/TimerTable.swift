@@ -1,4 +1,5 @@
 // When each timer is due, by its number. A `Dictionary` spends more on SipHash than a typical command spends on its work.
+import CTriremeMemory
 
 /// A hash table with linear probing. The order of its entries differs between processes, and must not reach the state.
 struct TimerTable: Sendable {
@@ -27,6 +28,11 @@ struct TimerTable: Sendable {
 
     @inline(__always) subscript(id: UInt64) -> UInt64? {
         id == Self.vacant ? timeOfVacant : find(id).map { buckets[$0].time }
+    }
+
+    /// Starts to load the timer's bucket.
+    @inline(__always) func prefetch(_ id: UInt64) {
+        buckets.withUnsafeBufferPointer { if let base = $0.baseAddress { trm_prefetch_line(base + home(of: id)) } }
     }
 
     @inline(__always) func contains(_ entry: Entry) -> Bool { self[entry.id] == entry.time }
