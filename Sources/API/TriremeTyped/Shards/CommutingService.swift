@@ -12,12 +12,14 @@ public protocol CommutingService: ShardedService {
 }
 
 /// The declarations of a ``CommutingService``, for code that only knows a ``ShardedService``.
-package struct ShareRules<Service: ShardedService>: Sendable {
-    package let commutes: @Sendable (Service.Command) -> Bool
-    package let readsShare: @Sendable (Service.Query) -> Bool
+@usableFromInline package struct ShareRules<Service: ShardedService>: Sendable {
+    @usableFromInline package let commutes: @Sendable (Service.Command) -> Bool
+    @usableFromInline package let readsShare: @Sendable (Service.Query) -> Bool
 
     /// `nil` for any other service.
-    package static var declared: Self? { (Service.self as? any CommutingService.Type)?.rules as? Self }
+    @usableFromInline package static var declared: Self? {
+        (Service.self as? any CommutingService.Type)?.rules as? Self
+    }
 }
 
 extension CommutingService {

@@ -11,6 +11,10 @@ public protocol ShardedService: ReplicatedService {
     static func key(of command: Command) -> ShardKey
     /// The same for a query.
     static func key(ofQuery query: Query) -> ShardKey
+
+    /// Do not implement this. As a requirement, the default is compiled for each service's own types.
+    @_documentation(visibility: internal)
+    static func rangeReader() -> @Sendable (UnsafeRawBufferPointer, Bool) -> Int?
 }
 
 extension ShardKey {
@@ -24,8 +28,9 @@ extension ShardedService where Query == Never {
 }
 
 extension ShardedService {
-    /// See ``ServiceTypes/range``.
-    static func rangeReader() -> @Sendable (UnsafeRawBufferPointer, Bool) -> Int? {
+    /// Gives the range of an encoded command or query, or `nil` if any shard may execute it.
+    @_documentation(visibility: internal) @inlinable
+    public static func rangeReader() -> @Sendable (UnsafeRawBufferPointer, Bool) -> Int? {
         let (commands, queries) = (try? Wire<Command>(), try? Wire<Query>())
         let (shares, empty) = (ShareRules<Self>.declared, ShardKey(utf8: ""))
         // Any shard may execute a command that commutes. No key's range is that of a query which reads a share ◆.
