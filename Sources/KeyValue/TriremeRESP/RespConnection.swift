@@ -121,8 +121,7 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
             input = bytes
             if !owesReply { pipeline = RespPipeline(firstNumber: submitted) }
         } else {
-            input.discardReadBytes()
-            input.writeBuffer(&bytes)
+            loop.largeInput.append(&bytes, to: &input)
         }
         if releasesReplies { flush() }
     }
@@ -232,7 +231,7 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
     private func dropInput(bytes consumed: Int) {
         input.moveReaderIndex(forwardBy: consumed)
         if input.readableBytes == 0 {
-            input = loop.emptyBuffer
+            loop.largeInput.recycle(exchange(&input, with: loop.emptyBuffer))
         } else if consumed > 1 << 20, consumed > input.readableBytes {
             // The storage of a large command goes with it.
             input = ByteBuffer(bytes: input.readableBytesView)

@@ -9,10 +9,31 @@ struct RespLargeInput {
     /// A connection that holds no more than this is not counted.
     private let freeBytes: Int
     private var bytes = 0
+    /// The storage of the last large command. Without it, each one would grow a buffer through all sizes, in fresh pages.
+    private var spare: ByteBuffer?
+    private static var spareBytesMaximum: Int { 2 << 20 }
 
     init(bytesMaximum: Int, freeBytes: Int) {
         self.bytesMaximum = bytesMaximum
         self.freeBytes = freeBytes
+    }
+
+    /// Adds to a command that is incomplete.
+    mutating func append(_ bytes: inout ByteBuffer, to input: inout ByteBuffer) {
+        let needed: Int = input.readableBytes + bytes.readableBytes
+        if needed > max(freeBytes, input.capacity), needed <= spare?.capacity ?? 0, var larger = spare.take() {
+            larger.clear()
+            larger.writeBuffer(&input)
+            input = larger
+        }
+        input.discardReadBytes()
+        input.writeBuffer(&bytes)
+    }
+
+    /// Takes an input whose commands are all read.
+    @inline(__always)
+    mutating func recycle(_ input: consuming ByteBuffer) {
+        if input.capacity > freeBytes, input.capacity <= Self.spareBytesMaximum { spare = input }
     }
 
     /// One connection's part.
