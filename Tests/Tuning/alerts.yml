@@ -71,7 +71,7 @@ tests:
           - exp_labels: {severity: critical, job: trireme, instance: a, member: "2"}
             exp_annotations:
               summary: "Replica a finds another state at member 2."
-              description: "trireme_has_diverged is 1 where a majority has outvoted a replica. Run trireme member resync there."
+              description: "trireme_has_diverged is 1 where a majority has outvoted a replica. Compare its program with the others' first. Then run trireme member resync there."
   - name: a certificate that expires, and a refused key file
     interval: 15s
     input_series:

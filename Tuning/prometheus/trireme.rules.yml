@@ -41,7 +41,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Replica {{ $labels.instance }} finds another state at member {{ $labels.member }}."
-          description: "trireme_has_diverged is 1 where a majority has outvoted a replica. Run trireme member resync there."
+          description: "trireme_has_diverged is 1 where a majority has outvoted a replica. Compare its program with the others' first. Then run trireme member resync there."
       - alert: TriremeStateReplaced
         # A replica may repair itself between two scrapes, so that TriremeStatesDiffer never fires.
         expr: increase(trireme_resyncs_total[1h]) > 0
