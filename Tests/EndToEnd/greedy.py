@@ -46,7 +46,7 @@ def is_served(connection: socket.socket) -> bool:
         if sys.argv[1] == "resp":
             connection.sendall(b"GET absent\r\n")
             return connection.recv(5) == b"$-1\r\n"
-        connection.sendall(b"TRIREME\x02" + struct.pack("<5I2Q", 28, 9, 0, 0, 1000, *divmod(int(sys.argv[5], 16), 1 << 64)))
+        connection.sendall(b"TRIREME\x07" + struct.pack("<5I2Q", 28, 9, 0, 0, 1000, *divmod(int(sys.argv[5], 16), 1 << 64)))
         with connection.makefile("rb") as reader:
             return reader.read(16)[12:] == struct.pack("<I", 16)
     except ConnectionError:

@@ -39,8 +39,8 @@ if change:
 call = struct.pack("<Q", 1) + sized(sized(name.encode()) + action + struct.pack("<I", int(change[2]) if change[2:] else 30_000))
 hello = sized(os.environ.get("REGISTER_USER", "").encode()) + sized(os.environ.get("REGISTER_SECRET", "").encode()) + struct.pack("<I", 1000)
 with socket.create_connection((address or "127.0.0.1", int(port)), timeout=60) as connection, connection.makefile("rb") as stream:
-    connection.sendall(b"TRIREME\6" + struct.pack("<II", len(hello), 31) + hello)
-    assert stream.read(8) == b"TRIREME\6"
+    connection.sendall(b"TRIREME\7" + struct.pack("<II", len(hello), 31) + hello)
+    assert stream.read(8) == b"TRIREME\7"
     receive(stream, 16)
     connection.sendall(struct.pack("<II", len(call), 32) + call)
     reply = receive(stream, 33)[12:]

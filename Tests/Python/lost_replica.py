@@ -47,7 +47,7 @@ def names_all_members(address: str) -> bool:
     """Whether a replica's welcome has every address. It lacks some for a moment after a start."""
     host, port = address.split(":")
     with socket.create_connection((host, int(port)), timeout=60) as connection, connection.makefile("rb") as answer:
-        connection.sendall(b"TRIREME\x01" + struct.pack("<5I", 12, 1, 0, 0, 1000))
+        connection.sendall(b"TRIREME\x07" + struct.pack("<5I", 12, 1, 0, 0, 1000))
         length, kind = struct.unpack("<8x2I", answer.read(16))
         welcome = answer.read(length)
     return kind == 16 and all(member.encode() in welcome for member in FAULTS)

@@ -40,7 +40,7 @@ import TriremeWire
         if let sharded = Service.self as? any ShardedService.Type { range = sharded.rangeReader() }
         return ServiceTypes(
             schema: schema, notice: { [reply, answer] in $1 ? answer.notice(in: $0) : reply.notice(in: $0) },
-            bytes: { [reply, answer] in $1 ? answer.encode(notice: $0) : reply.encode(notice: $0) }, range: range,
+            range: range,
             brokenLimit: { [command, query] in $1 ? query.brokenLimit(in: $0) : command.brokenLimit(in: $0) },
             blank: { AnyStateMachine.make(BlankMachine(self)) })
     }

@@ -110,7 +110,6 @@ package struct ServiceTypes: Sendable {
     package let schema: ServiceSchema
     /// Reads what a shard has sent in place of a reply, or of an answer.
     package let notice: @Sendable (_ bytes: [UInt8], _ isAnswer: Bool) -> ShardNotice?
-    package let bytes: @Sendable (ShardNotice, _ isAnswer: Bool) -> [UInt8]
     /// The range of a command's key, or of a query's; `nil` for other bytes, and for a service without keys.
     package let range: @Sendable (UnsafeRawBufferPointer, _ isQuery: Bool) -> Int?
     /// Why decoding a command or a query would take too long, if it would.
@@ -121,13 +120,12 @@ package struct ServiceTypes: Sendable {
 
     package init(
         schema: ServiceSchema, notice: @escaping @Sendable ([UInt8], Bool) -> ShardNotice?,
-        bytes: @escaping @Sendable (ShardNotice, Bool) -> [UInt8],
         range: @escaping @Sendable (UnsafeRawBufferPointer, Bool) -> Int?,
         brokenLimit: @escaping @Sendable (UnsafeRawBufferPointer, Bool) -> KeyLimit?,
         blank: @escaping @Sendable () -> AnyStateMachine
     ) {
         (self.brokenLimit, self.blank) = (brokenLimit, blank)
-        (self.schema, self.notice, self.bytes, self.range) = (schema, notice, bytes, range)
+        (self.schema, self.notice, self.range) = (schema, notice, range)
     }
 }
 

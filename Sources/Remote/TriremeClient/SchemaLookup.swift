@@ -28,7 +28,7 @@ extension ServiceSchema {
         guard let stored = client.toldSchema else {
             throw TriremeError(
                 .invalidArgument,
-                "the cluster tells no schema, since its service is not typed or runs an earlier release: send it bytes")
+                "the cluster tells no schema, since its service is not typed: send it bytes")
         }
         guard let schema = ServiceSchema(stored) else {
             throw TriremeError(.unsupportedVersion, "this client cannot read the service's schema: upgrade the client")

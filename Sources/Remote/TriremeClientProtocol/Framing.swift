@@ -5,20 +5,8 @@ import TriremeRequests
 
 package enum ClientProtocol {
     package static let version: UInt8 = 7
-    /// From this version on a goodbye may say that the replica is overloaded.
-    package static let overloadVersion: UInt8 = 7
-    /// From this version on a host serves registers, and its map names its home shard.
-    package static let sitesVersion: UInt8 = 6
-    /// From this version on a client may make, advance and release holds.
-    package static let holdsVersion: UInt8 = 5
-    /// From this version on a replica names the read that has crashed it.
-    package static let fatalReadVersion: UInt8 = 4
-    /// From this version on a typed client gets the schema, and a service's refusals are outcomes.
-    package static let schemaVersion: UInt8 = 3
-    /// From this version on the map names the removed shards.
-    package static let removalsVersion: UInt8 = 3
-    /// It has no shard map and no time marks, and its hello names no cluster.
-    package static let firstVersion: UInt8 = 1
+    /// Release 0.9.0 greets with this version where it says goodbye before it has read the client's greeting.
+    package static let earlyGoodbyeGreeting: UInt8 = 1
     /// Each end begins with these bytes and a version.
     package static let magic: [UInt8] = Array("TRIREME".utf8)
     package static let greetingBytes: Int = 8
@@ -47,6 +35,13 @@ package enum ClientProtocol {
         guard input.count >= greetingBytes else { return nil }
         defer { input.removeFirst(greetingBytes) }
         return input.bytes[magic.count]
+    }
+
+    package static func mismatch(replica: UInt8, client: UInt8) -> TriremeError {
+        TriremeError(
+            .unsupportedVersion,
+            "the replica speaks version \(replica) of the protocol, and this client \(client): upgrade the \(client < replica ? "client" : "replica")"
+        )
     }
 }
 

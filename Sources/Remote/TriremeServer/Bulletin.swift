@@ -24,10 +24,9 @@ struct Bulletin {
     private var schema: SchemaEdition?
     private var readWatch: LongReadWatch
     private var longReads: [FatalRead] = []
-    private let older: OlderClients?
 
     init(_ host: ReplicaHost, address: String) {
-        (self.host, self.address, older) = (host, address, host.schemas.map { OlderClients($0.types) })
+        (self.host, self.address) = (host, address)
         readWatch = LongReadWatch(host.calls)
     }
 
@@ -67,7 +66,6 @@ struct Bulletin {
     mutating func welcome(_ connection: Connection) {
         refresh()
         connection.told = told
-        if connection.version < ClientProtocol.schemaVersion { connection.older = older }
         if let board = host.schemas, !connection.wantsSchema { connection.countAsUnchecked(at: board) }
         sendSchemas(to: connection)
         connection.send(.welcome(host.cluster, health, clock: monotonicNanoseconds() / 1_000, members))
@@ -92,9 +90,7 @@ struct Bulletin {
         }
         if told.edition != edition { connection.send(.members(members)) }
         if hasOtherSchema { sendSchemas(to: connection) }
-        if connection.version >= ClientProtocol.fatalReadVersion {
-            for read in longReads { connection.send(.fatalRead(read)) }
-        }
+        for read in longReads { connection.send(.fatalRead(read)) }
         connection.send(.status(health, clock: monotonicNanoseconds() / 1_000))
         connection.told = self.told
         connection.told.longReads = longReads

@@ -28,12 +28,9 @@ final class Connection {
     var since: UInt64
     /// What its hello has asked for.
     var purpose: Purpose = .anyCluster
-    var version: UInt8 = ClientProtocol.version
     var wantsSchema: Bool = false
     /// Each request ends with a ``ClaimedRange``.
     @exclusivity(unchecked) var claimsRanges: Bool = false
-    /// Set where a typed service has a client of an older version.
-    @exclusivity(unchecked) var older: OlderClients?
     /// Set while it counts among the clients without a schema.
     private var uncheckedAt: SchemaBoard?
     private(set) var caller: Caller = Caller(mayWrite: false)
@@ -110,21 +107,14 @@ final class Connection {
     func dismiss(_ error: TriremeError) { leave(with: .goodbye(error)) }
     func leave(with last: ReplicaMessage) {
         guard stage != .leaving, stage != .closed else { return }
-        if stage == .greeting { ClientProtocol.greet(stream.output, version: ClientProtocol.firstVersion) }
+        if stage == .greeting { ClientProtocol.greet(stream.output) }
         send(last)
         enter(.leaving)
     }
 
-    /// A client of an older version would send the read to the next replica. Any of its reads may be that one, so all fail.
     func leave(after read: FatalRead) {
-        defer { dismiss(TriremeError(.unavailable, "it has crashed in a read")) }
-        guard stage == .open else { return }
-        guard version < ClientProtocol.fatalReadVersion else { return send(.fatalRead(read)) }
-        let error = TriremeError(
-            .stateMachine, "this read or another one has crashed the state machine of a replica: its log says which")
-        for queue in RequestQueue.allCases where queue.isRead {
-            for _ in 0..<inFlight[queue.index] { fail(queue, error, mayBeExecuted: false) }
-        }
+        if stage == .open { send(.fatalRead(read)) }
+        dismiss(TriremeError(.unavailable, "it has crashed in a read"))
     }
 
     // MARK: Requests
@@ -160,7 +150,7 @@ final class Connection {
     func sayGoodbyeIfDue(_ bulletin: Bulletin) {
         guard let goodbye else { return }
         // A refused read may still be running. Its client has to hear how that ends, and leaves by itself if it does not.
-        if bulletin.isInDoubt, version >= ClientProtocol.fatalReadVersion, abandoned.contains(where: \.isRead),
+        if bulletin.isInDoubt, abandoned.contains(where: \.isRead),
             monotonicNanoseconds() < goodbye.latest + Self.doubtDelayMaximum
         {
             return
@@ -176,22 +166,12 @@ final class Connection {
         var (writer, isOpen, largest) = (RepliesWriter(queue, to: stream.output), answers(queue), 1)
         // The client asks its reads again, and the replies to its commands would be lost.
         let (output, outputMaximum) = (stream.output, (queue.isRead ? 1 : 4) * limits.allOutputBytes)
-        let additions = older?.grammar(of: queue)
         let count = client.collectRuns(limit: limit) { outcome, count, position in
             guard isOpen else { return }
             switch outcome {
             case .executed(let reply):
                 let stride = CommandLayout.footprint(reply.count)
-                if let additions {
-                    for number in 0..<count {
-                        let one = UnsafeRawBufferPointer(
-                            start: reply.baseAddress?.advanced(by: number * stride), count: reply.count)
-                        let index = position.index &+ (queue.isRead ? 0 : UInt32(number))
-                        writer.append(additions.withoutAdditions(one), slot: position.slot, index: index)
-                    }
-                } else {
-                    writer.append(reply, count: count, stride: stride, slot: position.slot, index: position.index)
-                }
+                writer.append(reply, count: count, stride: stride, slot: position.slot, index: position.index)
                 guard reply.count > largest || reply.count > 1_024 else { return }
                 largest = max(largest, reply.count)
                 guard output.count - largest > outputMaximum else { return }
@@ -201,7 +181,8 @@ final class Connection {
                     .unavailable, "the client has left more than \(outputMaximum >> 20) MiB of replies unread")
                 if queue.isRead { fail(queue, error, mayBeExecuted: false) } else { dismiss(error) }
             case .refused(let refusal):
-                for _ in 0..<count { refuse(refusal, in: queue, at: position, &writer) }
+                writer.finish()
+                for _ in 0..<count { refuse(refusal, in: queue) }
             case .unknown(let doubt):
                 writer.finish()
                 for _ in 0..<count { fail(queue, TriremeError(doubt), mayBeExecuted: true) }
@@ -215,16 +196,8 @@ final class Connection {
         return count
     }
 
-    private func refuse(
-        _ refusal: CommandOutcome.Refusal, in queue: RequestQueue, at position: OrderPosition,
-        _ writer: inout RepliesWriter
-    ) {
-        let ofService = ServiceRefusal(refusal)
-        if let ofService, let reply = older?.reply(for: ofService, in: queue) {
-            return reply.withUnsafeBytes { writer.append($0, slot: position.slot, index: position.index) }
-        }
-        writer.finish()
-        if let ofService {
+    private func refuse(_ refusal: CommandOutcome.Refusal, in queue: RequestQueue) {
+        if let ofService = ServiceRefusal(refusal) {
             send(.refusal(queue, ofService))
         } else {
             fail(queue, TriremeError(refusal), mayBeExecuted: false)

@@ -45,9 +45,11 @@ struct Reception {
                 return nil
             }
             guard let version = try ClientProtocol.takeGreeting(input) else { return nil }
-            guard version > 0 else { throw Malformed("its version is 0") }
-            connection.version = min(version, ClientProtocol.version)
-            ClientProtocol.greet(connection.stream.output, version: connection.version)
+            guard version >= ClientProtocol.version else {
+                connection.dismiss(ClientProtocol.mismatch(replica: ClientProtocol.version, client: version))
+                return nil
+            }
+            ClientProtocol.greet(connection.stream.output)
             connection.enter(.hello)
         }
         guard connection.stage == .hello, let frame = Frame(input.bytes) else { return nil }
@@ -125,7 +127,7 @@ struct Reception {
         case .plaintext:
             note(.plaintext, of: connection)
             let words = StreamBuffer()
-            ClientProtocol.greet(words, version: ClientProtocol.firstVersion)
+            ClientProtocol.greet(words)
             ReplicaMessage.goodbye(TriremeError(.unauthenticated, "this port needs TLS: set tls in the client")).write(
                 to: words)
             connection.stream.sendPlain(words)

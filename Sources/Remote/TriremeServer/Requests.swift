@@ -56,11 +56,7 @@ final class Requests {
         let refused: [Connection] = shedder.review(waitingSince: starved.compactMap(\.starvedSince), now: now).map {
             starved[$0]
         }
-        for connection in refused {
-            // An older client takes any other code for permanent. With this one, it resends its requests.
-            let isOlder: Bool = connection.version < ClientProtocol.overloadVersion
-            connection.dismiss(TriremeError(isOlder ? .unavailable : .overloaded, Self.overloadWords))
-        }
+        for connection in refused { connection.dismiss(TriremeError(.overloaded, Self.overloadWords)) }
         replica.host.clients.overload.count(refused: refused.count)
         return refused
     }
@@ -113,10 +109,6 @@ final class Requests {
                 return false
             }
             connection.newSubscriptions += 1
-            guard connection.older == nil else {
-                connection.send(.subscriptionEnded(id: id, OlderClients.feedRefusal))
-                return true
-            }
             let feeds =
                 connection.feeds
                 ?? FeedSender { [mailbox, owner = connection.id] in mailbox.post { $0.touch(id: owner) } }

@@ -19,7 +19,7 @@ struct Signpost {
     func admits(_ connection: Connection) -> Bool {
         do throws(TriremeError) {
             switch connection.purpose {
-            case .map: connection.leave(with: .map(try map(forVersion: connection.version)))
+            case .map: connection.leave(with: .map(try map()))
             case .registers:
                 guard registers == nil else { return true }
                 throw TriremeError(
@@ -40,11 +40,10 @@ struct Signpost {
         return false
     }
 
-    private func map(forVersion version: UInt8) throws(TriremeError) -> ShardMap {
+    private func map() throws(TriremeError) -> ShardMap {
         if var map = directory?.map {
-            if version >= ClientProtocol.sitesVersion { map.home = directory?.home }
-            return version >= ClientProtocol.removalsVersion
-                ? map : try ShardMap(cluster: map.cluster, shards: map.shards)
+            map.home = directory?.home
+            return map
         }
         guard let served, served.shard == nil else {
             throw TriremeError(

@@ -37,14 +37,20 @@ private final class Link: ShardLink, CallTaker, @unchecked Sendable {
         {
             return (TransactionCoding.standings.encode(.refused(.tooLarge)), position)
         }
-        return (strengths.withLock { _ in (try? shard.apply(command)) ?? [] }, position)
+        return try outcome(strengths.withLock { _ in (try? shard.apply(command)) ?? [] })
     }
     func read(_ query: [UInt8], _ strength: ReadStrength, timeout: Duration?) throws(TriremeError) -> Reply {
         if isLost.load(ordering: .relaxed) { throw TriremeError(.unavailable, "lost") }
-        return strengths.withLock { strengths in
+        let answer: [UInt8] = strengths.withLock { strengths in
             if query.withUnsafeBytes(TransactionCoding.inquiry) == nil { strengths.append(strength) }
-            return (shard.read(query), position)
+            return shard.read(query)
         }
+        return try outcome(answer)
+    }
+    /// A replica turns a notice into a refusal.
+    private func outcome(_ bytes: [UInt8]) throws(TriremeError) -> Reply {
+        if let notice = try? Wire<Vault.Reply>().notice(in: bytes) { throw TriremeError(.notice(notice)) }
+        return (bytes, position)
     }
     func follow(_ kind: FeedKind, from start: FeedStart) throws(TriremeError) -> any ShardSource {
         throw TriremeError(.internal, "no feeds")

@@ -29,21 +29,6 @@ extension ShardHostTests {
             #expect(try await Wire<Int>().decode(reader.read(Wire().encode(account), key: key, .local)) == 103)
             #expect(await thrown { try await source.submit(deposit(1)) }?.code == .conflict)
             #expect(await thrown { try await host.raw.replicas[0]!.submit(deposit(1)) }?.code == .conflict)
-
-            // The release's typed client follows a move by the notice.
-            let old = try BareConnection(port: Int(cluster.configuration.members[0].clientPort!) + 1, version: nil)
-            ClientProtocol.greet(old.stream.output, version: 2)
-            ClientMessage.hello(user: [], secret: [], statusMilliseconds: 0, .cluster(writer.map.shards[0].cluster))
-                .write(to: old.stream.output)
-            old.read(try Wire().encode(account))
-            var notice: ShardNotice?
-            let wire = try Wire<Int>()
-            _ = try await old.exchange { message in
-                guard case .replies(_, _, _, let items) = message else { return false }
-                notice = wire.notice(in: Array(items.first))
-                return true
-            }
-            #expect(notice == .moved(.init(key.range...key.range, shard: 1, epoch: 1)))
         }
 
         /// Each client has connected before the change that it meets, and has sent nothing since.

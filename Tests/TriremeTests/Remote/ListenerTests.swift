@@ -1,4 +1,5 @@
 // A listener under clients that break the protocol or do not read.
+import Glibc
 import Testing
 import Trireme
 import TriremeClient
@@ -8,7 +9,7 @@ import TriremeServer
 @Suite(.serialized, .timeLimit(.minutes(5))) struct ListenerTests {
     @Test(arguments: [
         (Array("GET / HTTP/1.1\r\n\r\n".utf8), "TRIREME"),
-        (Array("TRIREME".utf8) + [1, 0, 0, 1, 0, 1, 0, 0, 0], "the hello has 65536 bytes"),
+        (Array("TRIREME".utf8) + [7, 0, 0, 1, 0, 1, 0, 0, 0], "the hello has 65536 bytes"),
         (Array("TRIREME".utf8) + [9, 8, 0, 0, 0, 6, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0], "no hello"),
     ])
     func aStrangerIsToldWhatIsWrong(bytes: [UInt8], words: String) async throws {
@@ -17,6 +18,37 @@ import TriremeServer
         client.send(bytes)
         #expect(try await client.goodbye()?.message.contains(words) == true)
         withExtendedLifetime(cluster) {}
+    }
+
+    @Test(arguments: [1, 6] as [UInt8]) func anOlderClientIsToldToUpgrade(version: UInt8) async throws {
+        let cluster: TestCluster = try await TestCluster(members: 1, durability: .memory).listen()
+        let client: BareConnection = try BareConnection(port: cluster.listeners[0]!.port, version: version)
+        let refusal: TriremeError = try #require(try await client.goodbye())
+        #expect(refusal.code == .unsupportedVersion)
+        #expect(refusal.message.hasSuffix("version 7 of the protocol, and this client \(version): upgrade the client"))
+        withExtendedLifetime(cluster) {}
+    }
+
+    /// Release 0.9.0 greets with version 1 where it refuses a client before that has greeted.
+    @Test(arguments: [(1, "this port needs TLS"), (6, "upgrade the replica")] as [(UInt8, String)])
+    func aClientReadsTheGoodbyeOfTheReleaseAndLeavesAnOlderReplica(version: UInt8, words: String) async throws {
+        let port: Int32 = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        defer { close(port) }
+        try #require(IPAddress(v4: 0x7F00_0001).withSocketAddress(port: 0) { bind(port, $0, $1) } == 0)
+        try #require(listen(port, 1) == 0)
+        var address: sockaddr_in = sockaddr_in()
+        var length: socklen_t = socklen_t(MemoryLayout<sockaddr_in>.size)
+        withUnsafeMutableBytes(of: &address) {
+            _ = getsockname(port, $0.baseAddress!.assumingMemoryBound(to: sockaddr.self), &length)
+        }
+        let settings: RemoteSettings = RemoteSettings(addresses: ["127.0.0.1:\(address.sin_port.bigEndian)"])
+        async let refusal: TriremeError? = thrown { try await RemoteCluster(settings).submit([]) }
+        let stream: SocketStream = SocketStream(descriptor: try await onThread { accept(port, nil, nil) }, tls: nil)
+        ClientProtocol.greet(stream.output, version: version)
+        ReplicaMessage.goodbye(TriremeError(.unauthenticated, "this port needs TLS")).write(to: stream.output)
+        try stream.flush()
+        #expect(await refusal?.message.contains(words) == true)
+        withExtendedLifetime(stream) {}
     }
 
     /// Each kind of other work meets a loop that the reactor has, and takes it back to the listener's thread.

@@ -97,8 +97,6 @@ import TriremeServer
             let error = await refusal(of: settings)
             #expect(error?.code == .invalidConfiguration && error?.message.contains("does not route by key") == true)
         }
-        let old = try BareConnection(port: Int(cluster.file.members[0].clientPort!) + 1, version: 1)
-        #expect(try await old.goodbye()?.message.contains("does not route by key") == true && old.version == 1)
     }
 
     @Test func aHostWithOtherRangesGetsNoKey() async throws {
@@ -123,15 +121,11 @@ import TriremeServer
         withExtendedLifetime(cluster) {}
     }
 
-    @Test func aClusterWithoutShardsIsOneShardAndServesTheFirstVersion() async throws {
+    @Test func aClusterWithoutShardsIsOneShard() async throws {
         let cluster = try await TestCluster(members: 1, durability: .memory).listen()
         let remote = try await RemoteShards(cluster.settings)
         #expect(remote.map.shards.map(\.cluster) == [cluster.configuration.clusterID])
         #expect(tally(try await remote.submit([], key: "any")) == 1)
         #expect(try await Self.take(1, of: remote.events(after: nil)).map(\.shard) == [0])
-
-        let old = try BareConnection(port: cluster.listeners[0]!.port, version: 1)
-        old.read([0])
-        #expect(try await old.exchange { if case .replies = $0 { true } else { false } } && old.version == 1)
     }
 }

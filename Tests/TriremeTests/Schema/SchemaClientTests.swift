@@ -43,49 +43,15 @@ import TriremeClientProtocol
         #expect(await thrown { try await client.commands(after: nil).take(3) }?.code == .unsupportedVersion)
     }
 
-    @Test func aClientOfTheReleaseGetsTheBytesThatItKnowsAndIsCounted() async throws {
+    @Test func aClientWithoutTypesIsCounted() async throws {
         let cluster = TestCluster(members: 1, durability: .memory)
         let replica = try await cluster.found(Grown())[0]
         let typed = try await RemoteService<Grown>(cluster.settings(at: 0))
-        var old: BareConnection? = try BareConnection(port: cluster.listeners[0]!.port, version: 2)
-        let booking = try Wire().encode(Tills.First.Command.book(account: 7, cents: 5, .eur))
-        for command in [booking, [1, 2, 3], booking] {
-            command.withUnsafeBytes {
-                ClientMessage.commands(
-                    .init(session: 0, number: 0, oldestUnanswered: 0, deadline: 0),
-                    Items(count: 1, each: $0.count, bytes: $0)
-                )
-                .write(to: old!.stream.output)
-            }
-        }
-        var replies: [[UInt8]] = []
-        _ = try await old!.exchange { message in
-            guard case .replies(_, _, _, var items) = message else { return false }
-            while items.count > 0 { replies.append(Array(items.removeFirst())) }
-            return replies.count == 3
-        }
-        #expect(replies == [try Wire().encode(5), [], try Wire().encode(10)])
+        let untyped: RemoteCluster = try await RemoteCluster(cluster.settings(at: 0))
         try await eventually { replica.raw.status.clientsWithoutSchema == 1 }
-        old = nil
+        await untyped.close()
         try await eventually { replica.raw.status.clientsWithoutSchema == 0 }
         await typed.close()
-    }
-
-    @Test func aClientFromBeforeSchemasGetsNoTypedFeed() async throws {
-        let cluster = TestCluster(members: 1, durability: .memory)
-        cluster.configuration.feeds.commandBytes = 1 << 20
-        let replica = try await cluster.found(Grown())[0]
-        try await replica.submit(.reset)
-        _ = try cluster.settings(at: 0)
-        let old = try BareConnection(port: cluster.listeners[0]!.port, version: 2)
-        ClientMessage.subscribe(id: 1, .commands, .oldestKept).write(to: old.stream.output)
-        var (entries, end) = (0, TriremeError?.none)
-        _ = try await old.exchange { message in
-            if case .entry = message { entries += 1 }
-            if case .subscriptionEnded(_, let error) = message { end = error }
-            return end != nil || entries > 0
-        }
-        #expect(entries == 0 && end?.message.contains("upgrade the client") == true)
     }
 
     @Test func aRetryOfARefusedCommandIsRefusedAndNotInDoubt() async throws {

@@ -145,14 +145,4 @@
         var wire = WireBuffer()
         return split(inPlace, into: &wire) ? wire.withBytes { Array($0) } : nil
     }
-    /// How many bytes precede the trailer; `nil` if they are no value.
-    package func lengthWithoutAdditions(_ bytes: UnsafeRawBufferPointer) -> Int? {
-        var buffer = WireBuffer()
-        return withUnsafeMutablePointer(to: &buffer) { buffer in
-            var rewriter = Rewriter(bytes, of: self, .join(.drop), into: buffer, depth: 0)
-            return rewriter.rewrite(item: root) ? rewriter.offset : nil
-        }
-    }
-    /// Whether a value can have a trailer.
-    package var hasAdditions: Bool { records.contains { $0.steps.contains { $0.addedKey != nil } } }
 }

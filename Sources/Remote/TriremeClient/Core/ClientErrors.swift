@@ -14,8 +14,6 @@ extension TriremeError {
     static let readEndsReplicas: TriremeError = TriremeError(
         .unavailable,
         "three connections broke while the read was in flight: check in the replicas' logs that it is not the cause")
-    static let noRemoteHolds: TriremeError = TriremeError(
-        .unsupportedVersion, "the replica runs a release that takes no holds from remote clients: upgrade all members")
     static let clientIsClosed: TriremeError = TriremeError(.stopped, "the client was closed: make a new one")
     static let sessionReplaced: TriremeError = TriremeError(
         .sessionEnded,

@@ -149,11 +149,11 @@ package final class Conversation {
     package func progress(of tag: UInt64) -> FeedProgress? { subscriptions.progress(tag: tag) }
 
     /// Writes what the connection has not got yet. Returns whether more is left.
-    package func write(to output: StreamBuffer, now: UInt64, clock: ReplicaClock, takesHolds: Bool = true) -> Bool {
+    package func write(to output: StreamBuffer, now: UInt64, clock: ReplicaClock) -> Bool {
         writtenAt = now
         retryLocked(dueAt: now)
         subscriptions.write(to: output)
-        if takesHolds { holds.write(to: output) } else { giveUpHolds(.noRemoteHolds) }
+        holds.write(to: output)
         registers.write(to: output)
         // The queues take turns, so that a full one starves no other.
         var emptyQueues = 0

@@ -14,13 +14,10 @@ import TriremeAwaits
     // Code that is not inlined would look up the service's types for each of these.
     @usableFromInline let hasShares: Bool = ShareRules<Service>.declared != nil
     private let isMovable: Bool = Service.self is any MovableService.Type
-    private let replyNotice: @Sendable ([UInt8]) -> ShardNotice?
-    private let answerNotice: @Sendable ([UInt8]) -> ShardNotice?
 
     package init(_ router: ShardRouter, _ coder: ServiceCoder<Service>, home: Int? = nil, usage: UsageCounter? = nil) {
         (self.router, self.coder, self.home, self.usage) = (router, coder, home, usage)
         coordinator = Coordinator(router, coder.wires.steps)
-        (replyNotice, answerNotice) = (coder.wires.reply.notice, coder.wires.answer.notice)
     }
 
     /// Only the parts that know the service's types are inlined.
@@ -59,7 +56,7 @@ import TriremeAwaits
                 return try await router.link(to: home).submit(bytes, deadline: deadline, timeout: timeout)
             }
             return try await router.submit(
-                bytes, range: key.range, deadline: deadline, timeout: timeout, after: first, notice: replyNotice,
+                bytes, range: key.range, deadline: deadline, timeout: timeout, after: first,
                 claim: { KeyClaim(KeyLock(key.lock, isShared: false), through: coordinator) })
         } catch {
             throw coder.explain(error, of: bytes)
@@ -105,7 +102,7 @@ import TriremeAwaits
         do throws(TriremeError) {
             return try await router.read(
                 bytes, range: key.range, strength, timeout: timeout, mayHaveMoved: mayHaveMoved(since: strength),
-                after: first, notice: answerNotice,
+                after: first,
                 claim: { KeyClaim(KeyLock(key.lock, isShared: true), through: coordinator) })
         } catch {
             throw coder.explain(error, ofQuery: bytes)

@@ -1,15 +1,12 @@
 // Sends a command or a read to the shard of its key, and again while the key is locked or when it has moved.
 
 extension ShardRouter {
-    /// Finds a notice that a replica with version 2 of the client protocol has sent as a reply. Only a typed caller can.
-    package typealias NoticeReader = ([UInt8]) -> ShardNotice?
-
     /// The link repeats a command at its own shard until that one answers. Only a notice sends it to another one ◆.
     package nonisolated(nonsending) func submit(
         _ command: [UInt8], range: Int, deadline: Deadline?, timeout: Duration?, after first: FirstAttempt? = nil,
-        notice: NoticeReader = { _ in nil }, claim: () -> KeyClaim? = { nil }
+        claim: () -> KeyClaim? = { nil }
     ) async throws(TriremeError) -> ShardLink.Reply {
-        try await following(range, timeout: timeout, first, notice, claim) { (first, timeLeft) throws(TriremeError) in
+        try await following(range, timeout: timeout, first, claim) { (first, timeLeft) throws(TriremeError) in
             if let first {
                 return try await first.outcome(timeout: timeLeft) { (link, timeLeft) throws(TriremeError) in
                     try await link.submit(command, deadline: deadline, timeout: timeLeft)
@@ -24,9 +21,9 @@ extension ShardRouter {
     ///   has not heard of.
     package nonisolated(nonsending) func read(
         _ query: [UInt8], range: Int, _ strength: ReadStrength, timeout: Duration?, mayHaveMoved: Bool = false,
-        after first: FirstAttempt? = nil, notice: NoticeReader = { _ in nil }, claim: () -> KeyClaim? = { nil }
+        after first: FirstAttempt? = nil, claim: () -> KeyClaim? = { nil }
     ) async throws(TriremeError) -> ShardLink.Reply {
-        try await following(range, timeout: timeout, first, notice, claim) { (first, timeLeft) throws(TriremeError) in
+        try await following(range, timeout: timeout, first, claim) { (first, timeLeft) throws(TriremeError) in
             if let first {
                 return try await first.outcome(timeout: timeLeft) { (link, timeLeft) throws(TriremeError) in
                     try await link.read(query, strength, timeout: timeLeft)
@@ -47,8 +44,7 @@ extension ShardRouter {
     }
 
     @inline(__always) private nonisolated(nonsending) func following(
-        _ range: Int, timeout: Duration?, _ first: FirstAttempt?, _ readNotice: NoticeReader,
-        _ makeClaim: () -> KeyClaim?,
+        _ range: Int, timeout: Duration?, _ first: FirstAttempt?, _ makeClaim: () -> KeyClaim?,
         attempt: nonisolated(nonsending) (FirstAttempt?, Duration?) async throws(TriremeError) -> ShardLink.Reply
     ) async throws(TriremeError) -> ShardLink.Reply {
         var (first, retries) = (first, Retries(timeout: timeout, elapsed: first?.elapsed ?? .zero))
@@ -58,9 +54,7 @@ extension ShardRouter {
             let notice: ShardNotice
             let owner = first?.shard ?? atlas.owner(ofRange: range)
             do {
-                let outcome = try await attempt(first.take(), retries.timeLeft)
-                guard let found = readNotice(outcome.reply) else { return outcome }
-                notice = found
+                return try await attempt(first.take(), retries.timeLeft)
             } catch {
                 guard case .notice(let found) = error.refusal else {
                     guard await learns(ofRemovalFrom: error, of: owner), atlas.owner(ofRange: range) != owner else {

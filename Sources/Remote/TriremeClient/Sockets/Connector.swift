@@ -105,9 +105,7 @@ final class Connector {
             repeat {
                 hasMore =
                     link.cluster != nil
-                    && conversation.write(
-                        to: link.stream.output, now: monotonicNanoseconds(), clock: link.clock,
-                        takesHolds: link.version ?? 0 >= ClientProtocol.holdsVersion)
+                    && conversation.write(to: link.stream.output, now: monotonicNanoseconds(), clock: link.clock)
                 try link.flush()
             } while hasMore && !link.stream.isBlocked
             readiness?.watch(link.stream)
@@ -202,8 +200,6 @@ final class Connector {
     private func takeNews(_ message: ReplicaMessage, from link: Link) throws(TriremeError) -> Bool {
         switch message {
         case .map(let found) where purpose == .map: try adopt(found)
-        // A replica of the protocol's first version has no shards.
-        case .welcome(let found, _, _, let members) where purpose == .map: try adopt(.whole(found, members: members))
         case .welcome(let found, let health, let clock, let members):
             try adopt(cluster: found)
             route.noteWelcome()

@@ -9,8 +9,7 @@ final class Link {
     private let hello: (user: [UInt8], secret: [UInt8], statusMilliseconds: UInt32, purpose: Purpose)
     private let isTyped: Bool
     private let claimsRanges: Bool
-    /// The replica's, once it has greeted.
-    private(set) var version: UInt8?
+    private var isGreeted: Bool = false
     /// Set by the welcome.
     var cluster: ClusterID?
     var clock: ReplicaClock = ReplicaClock()
@@ -71,29 +70,20 @@ final class Link {
 
     /// Takes the next message that is whole. Its bytes stay until the next ``receive()``.
     func nextMessage() throws(Malformed) -> ReplicaMessage? {
-        if version == nil {
-            guard let version = try ClientProtocol.takeGreeting(stream.input) else { return nil }
-            guard (ClientProtocol.firstVersion...ClientProtocol.version).contains(version) else {
-                return .goodbye(
-                    TriremeError(
-                        .unsupportedVersion,
-                        "the replica speaks version \(version) of the protocol, and this client \(ClientProtocol.version): upgrade the client"
-                    ))
+        if !isGreeted {
+            switch try ClientProtocol.takeGreeting(stream.input) {
+            case nil: return nil
+            case ClientProtocol.version?:
+                // The secret goes only to a replica, and not in plaintext to one that has asked for TLS.
+                ClientMessage.hello(
+                    user: hello.user, secret: hello.secret, statusMilliseconds: hello.statusMilliseconds,
+                    hello.purpose, wantsSchema: isTyped, claimsRanges: claimsRanges
+                ).write(to: stream.output)
+            case ClientProtocol.earlyGoodbyeGreeting?: break
+            case let version?:
+                return .goodbye(ClientProtocol.mismatch(replica: version, client: ClientProtocol.version))
             }
-            guard !claimsRanges || version >= ClientProtocol.schemaVersion else {
-                return .goodbye(TriremeError(.unavailable, "it runs an earlier release, which has no schema"))
-            }
-            guard hello.purpose != .registers || version >= ClientProtocol.sitesVersion else {
-                return .goodbye(
-                    TriremeError(.unsupportedVersion, "it runs an earlier release, which has no registers: upgrade it"))
-            }
-            // The secret goes only to a replica, and not in plaintext to one that has asked for TLS.
-            self.version = version
-            ClientMessage.hello(
-                user: hello.user, secret: hello.secret, statusMilliseconds: hello.statusMilliseconds,
-                version == ClientProtocol.firstVersion ? .anyCluster : hello.purpose,
-                wantsSchema: isTyped && version >= ClientProtocol.schemaVersion, claimsRanges: claimsRanges
-            ).write(to: stream.output)
+            isGreeted = true
         }
         guard let frame = Frame(stream.input.bytes), let body = frame.body else { return nil }
         stream.input.removeFirst(frame.totalBytes)
