@@ -64,7 +64,7 @@ import TriremeByzantineSimulator
     @Test func aBatchWithASlowKeyGetsNoVoteAndCausesNoComplaint() {
         let slow = scene.batch(of: 1, Scene.slowPayload)
         let block = scene.block(after: scene.root, slow)
-        scene.tell(from: [0, 1, 2]) { status, member in status.hasVersion2 = member > 0 }
+        scene.tell(from: [0, 1, 2])
         scene.receive(.batch(slow.signed), from: 1)
         scene.propose(block, slow)
         scene.step(milliseconds: 500)
@@ -72,15 +72,6 @@ import TriremeByzantineSimulator
         // Members of an earlier release have decided it.
         scene.report(block, slow, by: [0, 2])
         #expect(scene.executed == [1])
-    }
-
-    @Test func slowKeysGetVotesWhileAnHonestMemberHasAnEarlierRelease() {
-        let slow = scene.batch(of: 1, Scene.slowPayload)
-        let block = scene.block(after: scene.root, slow)
-        scene.tell(from: [0, 1])
-        scene.propose(block, slow)
-        scene.step(milliseconds: 500)
-        #expect(scene.preparedSlot == 1 && scene.status.held[1].sequence == 0 && scene.status.wish == 0)
     }
 
     @Test func aFetchedForkMayComeInAnyOrder() {

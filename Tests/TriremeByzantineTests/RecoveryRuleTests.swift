@@ -104,7 +104,7 @@ import TriremeByzantineCore
         let scene = Scene()
         let wanted = Snapshot([1], after: scene.block(after: scene.root), scene.signers[0])
         for round in 0..<15 {
-            scene.tell(from: [0, 1]) { status, _ in (status.decidedSlot, status.hasVersion2) = (100, true) }
+            scene.tell(from: [0, 1]) { status, _ in status.decidedSlot = 100 }
             if round == 0 { scene.receive(stable(wanted, by: [0, 1, 2], in: scene), from: 1) }
             for member in 0...1 { scene.receive(.pong(scene.core.report.now), from: member) }
             scene.receive(.history([], []), from: 0)
@@ -134,15 +134,14 @@ import TriremeByzantineCore
     }
 
     @Test func aSlowDonorGetsMoreTimeOnlyOnceAnHonestOneWasSlowToo() throws {
-        let (scene, wanted, _) = try fetching()
+        let (scene, _, _) = try fetching()
         var donors: [Int] = []
-        for index in stride(from: 1, to: 20, by: 2) {
-            let donor = try #require(scene.donor)
-            for next in index...index + 1 { scene.receive(.piece(try piece(next, of: wanted)), from: donor) }
-            donors.append(donor)
+        for _ in 0..<16 {
+            donors.append(try #require(scene.donor))
             scene.step(milliseconds: 1)
         }
-        #expect(donors == [0, 0, 0, 1, 1, 1, 2, 2, 2, 2])
+        // The first timeout only halves the request, and the next two count.
+        #expect(donors == [0, 0, 0, 1, 1, 1, 2, 2, 2, 0, 0, 0, 0, 0, 0, 1])
     }
 
     @Test func aLiarsFalsePieceIsNotBlamedOnAnotherDonor() throws {

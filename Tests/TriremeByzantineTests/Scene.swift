@@ -22,6 +22,8 @@ final class Scene {
     private(set) var stored: [Snapshot] = []
     /// While it is set, nothing becomes durable.
     var isDiskStalled = false
+    /// The others answer each ping at once, unless the test gives the answers itself.
+    var answersPings: Bool = true
     var state: [UInt8] = [1]
     private(set) var records: [Record] = []
     private var pending: [LogWork] = []
@@ -61,8 +63,12 @@ final class Scene {
             core.advance(now: now, wallClock: Self.wallClock + now)
             for outgoing in core.takeMessages() {
                 sent.append(outgoing.message)
-                if case .fetchBlock = outgoing.message { askedForBlocks.formUnion(outgoing.receivers) }
-                if case .fetchPieces = outgoing.message { donor = outgoing.receivers[0] }
+                switch outgoing.message {
+                case .fetchBlock: askedForBlocks.formUnion(outgoing.receivers)
+                case .fetchPieces, .fetchFewPieces: donor = outgoing.receivers[0]
+                case .ping(let time) where answersPings: core.receive(.pong(time), from: outgoing.receivers[0])
+                default: break
+                }
             }
             pending += core.takeLogWork()
             while let step = core.nextExecutionStep() {

@@ -17,7 +17,6 @@ package enum Message: Sendable {
     case piece(SnapshotPiece)
     case lie(Lie)
 
-    // Only a member with ``Status/hasVersion2`` gets these. An earlier release would take them for malformed.
     /// With the sender's clock, which the answer repeats.
     case ping(UInt64)
     case pong(UInt64)
@@ -58,14 +57,11 @@ package struct Status: Equatable, Sendable {
     package var isRecovering: Bool = false
     package var wallClock: UInt64 = 0
     package var newestVersion: UInt64 = 0
-    /// One bit for each member against which the sender has a proof. The highest is ``hasVersion2``, since no field can be added.
+    /// One bit for each member against which the sender has a proof. The highest is ``version2Bit``.
     package var liars: UInt8 = 0
 
-    /// Whether the sender knows the messages of the protocol's second version.
-    package var hasVersion2: Bool {
-        get { liars & 0x80 != 0 }
-        set { liars = liars & 0x7F | (newValue ? 0x80 : 0) }
-    }
+    /// Always set. Without it, a member of release 0.9.0 would send no pings, and would vote for slow keys.
+    package static let version2Bit: UInt8 = 0x80
 
     package init() {}
 }

@@ -56,9 +56,9 @@ struct Voice {
         (isStatusDue, heartbeatAt) = (false, now + heartbeat)
         // Before that, the status would hide a wish that an earlier start has told.
         guard durable != nil else { return }
-        (status.decidedSlot, status.held, status.liars) = (decided, ground.lanes.map(\.tip.mark), ground.peers.liars)
+        (status.decidedSlot, status.held) = (decided, ground.lanes.map(\.tip.mark))
         (status.stableSlot, status.checkpoint) = (checkpoints.newestStable.slot, checkpoints.ownClaim)
-        (status.wantedSnapshot, status.hasVersion2) = (checkpoints.wantedSlot, true)
+        (status.wantedSnapshot, status.liars) = (checkpoints.wantedSlot, ground.peers.liars | Status.version2Bit)
         (status.founding, status.wallClock) = (checkpoints.founding, ground.wallClock)
         status.isRecovering = durable?.isRecovering == true
         for member in ground.peers.others {
@@ -66,7 +66,7 @@ struct Voice {
             status.heldSnapshots = checkpoints.heldSlots(wanted: ground.peers[member]?.wantedSnapshot)
             if let known = ground.peers[member]?.decidedSlot, known < decided {
                 // What a distant member has told of itself is many slots old, so the slots after that would come too late.
-                let isFar = decided - known > Status.reportedSlots && ground.peers[member]?.hasVersion2 == true
+                let isFar = decided - known > Status.reportedSlots
                 if case let first = (isFar ? decided - Self.newestSlots : known) + 1, history[first] != nil {
                     status.reportedFrom = first
                     status.reported = (first...decided).prefix(Status.reportedSlots).compactMap { history[$0]?.id.hash }

@@ -199,10 +199,7 @@ struct Agreement {
         // Clocks pace the requests for snapshots. A leader that could hold their batches back for long could save many up.
         guard !held.asksForSnapshot || wallClock - latest <= max(tolerance, timeout) else { return false }
         guard block.version >= parent.version, settings.versions.contains(block.version) else { return false }
-        guard ground.peers.includeEarlierRelease || held.gathered.joined().allSatisfy({ $0.isAdmitted(by: settings) })
-        else {
-            return false
-        }
+        guard held.gathered.joined().allSatisfy({ $0.isAdmitted(by: settings) }) else { return false }
         let isTimely = ClusterTerms.isNear(block.clock, from: held.arrival.earliest, to: latest)
         if !isTimely { untimelySlot = block.slot }
         return isTimely && block.time == max(parent.time, block.clock)

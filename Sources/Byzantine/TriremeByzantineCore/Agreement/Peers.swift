@@ -78,9 +78,6 @@ struct Peers {
     /// How many of the others were heard since then, and have their votes. One whose clock seems wrong from here may still vote.
     func countVoters(since time: UInt64) -> Int { all.count { $0.status?.isRecovering == false && $0.heardAt >= time } }
 
-    /// Whether an honest member runs a release that votes for slow keys. Such members would depose every leader until one is decided.
-    var includeEarlierRelease: Bool { all.count { $0.status?.hasVersion2 == false } > terms.faults }
-
     /// Whether an honest member was heard since then.
     func areHeard(since time: UInt64) -> Bool { all.count { $0.status != nil && $0.heardAt >= time } > terms.faults }
     /// Whether an honest member has decided beyond this slot.
@@ -88,9 +85,7 @@ struct Peers {
 
     /// Those that report only their newest slots to a member that has decided this one. It has to ask them for the others.
     func farAhead(of slot: UInt64) -> [Int] {
-        others.filter {
-            all[$0].status.map { $0.hasVersion2 && $0.decidedSlot > slot + UInt64(Status.reportedSlots) } == true
-        }
+        others.filter { all[$0].status?.decidedSlot ?? 0 > slot + UInt64(Status.reportedSlots) }
     }
     /// Whether an honest member's reports begin with this slot, so that it still has its block.
     func report(slot: UInt64) -> Bool { all.count { $0.status?.reportedFrom == slot } > terms.faults }

@@ -29,11 +29,8 @@ struct RoundTrips {
         guard now >= reviewAt else { return }
         reviewAt = now + Self.pingInterval / 10
         var times: [UInt64] = []
-        for member in peers.others {
-            guard let status = peers[member] else { continue }
-            // An earlier release answers no ping, and counts as near.
-            if !status.hasVersion2 { all[member] = Peer() }
-            if status.hasVersion2, now >= all[member].pingAt {
+        for member in peers.others where peers[member] != nil {
+            if now >= all[member].pingAt {
                 (all[member].askedSince, all[member].pingAt) = (all[member].askedSince ?? now, now + Self.pingInterval)
                 ping(member)
             }

@@ -56,25 +56,23 @@ struct SnapshotFetch {
     /// What a late donor has given stays.
     mutating func request(now: UInt64, timeout: UInt64, _ peers: Peers) -> (message: Message, to: Int)? {
         if let waited = askedAt.map({ now - $0 }) {
-            // An earlier release always sends all pieces.
-            let isCounted = peers[donors[0]]?.hasVersion2 == true
             if index >= askedUpTo {
                 slowDonors = []
                 if 2 * waited < allowedTimeouts * timeout { allowedTimeouts = max(allowedTimeouts / 2, 1) }
                 if 2 * waited < timeout { count = min(2 * count, Self.piecesAtOnce) }
             } else {
                 guard waited >= allowedTimeouts * timeout else { return nil }
-                if isCounted, count > 1 { count /= 2 } else { slowDonors.insert(donors[0]) }
+                if count > 1 { count /= 2 } else { slowDonors.insert(donors[0]) }
             }
             if slowDonors.count > donors.count / 3 {
                 (slowDonors, allowedTimeouts) = ([], min(2 * allowedTimeouts, Self.timeoutsMaximum))
             }
-            if waited >= (isCounted && count < Self.piecesAtOnce ? timeout / 2 : timeout) { changeDonor() }
+            if waited >= (count < Self.piecesAtOnce ? timeout / 2 : timeout) { changeDonor() }
         }
-        // One that was never heard would be asked for all pieces, like an earlier release. Those would fill a slow link with copies.
+        // A donor that was never heard may be down.
         while peers[donors[0]] == nil, donors.contains(where: { peers[$0] != nil }) { changeDonor() }
-        let isFew = count < Self.piecesAtOnce && peers[donors[0]]?.hasVersion2 == true
-        (askedAt, askedUpTo) = (now, index + (isFew ? count : Self.piecesAtOnce))
+        let isFew = count < Self.piecesAtOnce
+        (askedAt, askedUpTo) = (now, index + count)
         let root = checkpoint.root
         return (
             isFew ? .fetchFewPieces(root: root, first: index, count: count) : .fetchPieces(root: root, first: index),
