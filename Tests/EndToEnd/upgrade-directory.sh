@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Three hosts with a directory are upgraded one by one. In each mix both releases propose changes, and registers wait for the last host.
+# Three hosts with a directory are upgraded one by one. In each mix both releases propose changes, and change a register.
 #   upgrade-directory.sh [PROGRAM|COMMIT]
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
-use_older "${1:-44b896a4}"
+use_older "$@"
 DIR=$WORK
 cd "$WORK"
 
@@ -14,7 +14,7 @@ call() { python3 -B "$ROOT/Tests/EndToEnd/register-client.py" $((BASE_PORT + 300
 all_run() { [ "$("$TRIREME" host list --data "$1" 2>/dev/null | grep -c ' runs, with')" = 3 ]; }
 replace() {
     stop "$1"
-    start "$1" "${2:-hosts}"
+    start "$1" hosts
     eventually 60 all_run "$1" || die "host $1 has no directory after its upgrade"
 }
 
@@ -25,12 +25,6 @@ for host in 0 1; do
     says "Shard $((host + 1)) runs" "$TRIREME" shard add --data $host
     says "Shard $((host + 1)) was removed" "$OLDER" shard remove $((host + 1)) --data 2
 done
-refuses 'upgrade or stop host 2' call lease - one 5000
-sed 's/"interface"/"level": 19, &/' hosts.json >held.json
-replace 2 held
-refuses 'take it out of the cluster file of host 2' call lease - one 5000
-replace 2
 says '^applied one' call lease - one
-stop 2
-refuses 'of a newer release' timeout 20 "$OLDER" serve --config hosts.json --replica 2 --data 2
-say "upgrade-directory: both releases have changed the directory together, and registers began with the last upgrade"
+replace 2
+say "upgrade-directory: both releases have changed the directory and a register together"

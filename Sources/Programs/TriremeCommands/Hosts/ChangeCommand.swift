@@ -59,9 +59,7 @@ struct ChangeCancel: ParsableCommand {
 
 extension ReplicaLink {
     fileprivate func runningChanges() throws -> [(name: String, cancellation: String, summary: String)] {
-        guard let parts = try askIfKnown("changes")?.split(separator: "\t").map(String.init) else {
-            throw CLIError("the host's release cannot list its changes: upgrade it, or use trireme host list")
-        }
+        let parts: [String] = try askAboutDirectory("changes")
         return stride(from: 0, to: parts.count - 2, by: 3).map { (parts[$0], parts[$0 + 1], parts[$0 + 2]) }
     }
 }

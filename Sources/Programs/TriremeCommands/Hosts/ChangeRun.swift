@@ -63,19 +63,8 @@ struct ChangeRun {
 }
 
 extension ReplicaLink {
-    /// Of a host. `nil` where its release lacks the request.
-    func askIfKnown(_ request: String) throws -> String? {
-        do { return try ask(request) } catch {
-            guard error.isCaused(by: .shardNotNamed) else { throw error }
-            return nil
-        }
-    }
-
     /// Of a host. Returns the lines of its answer.
     func askAboutDirectory(_ request: String) throws -> [String] {
-        guard let answer = try askIfKnown(request) else {
-            throw CLIError("the host runs a release without a directory of hosts and shards: upgrade all hosts first")
-        }
-        return answer.split(separator: "\t").map(String.init)
+        try ask(request).split(separator: "\t").map(String.init)
     }
 }

@@ -24,8 +24,7 @@ struct SnapshotCopier {
         // The replica may have found meanwhile that it lacks held events.
         if !request.hasPrefix("image ") { try checkIsCurrent(replica) }
         if !allowsStale { try awaitComparison(at: replica) }
-        // An earlier release does not know the question.
-        if let dispute = try? replica.ask("dispute"), dispute != "no" {
+        if case let dispute = try replica.ask("dispute"), dispute != "no" {
             Terminal.complain(
                 "trireme backup: \(dispute), so this backup may have the wrong side: back up that member too")
         }
@@ -50,7 +49,8 @@ struct SnapshotCopier {
         }
     }
     func checkIsCurrent(_ replica: any ReplicaLink) throws {
-        guard !allowsStale, let barrier = try beginBarrier(replica) else { return }
+        guard !allowsStale else { return }
+        let barrier: String = try replica.ask("barrier")
         _ = try wait(
             for: "barrier-passed \(barrier)", at: replica, "waiting for a quorum, and for the replica to catch up")
     }
@@ -64,16 +64,5 @@ struct SnapshotCopier {
         let answer: String = try wait(
             for: "compared \(ticket)", at: replica, "waiting for the members to compare their states")
         if answer != "yes" { Terminal.complain("trireme backup: \(answer)") }
-    }
-
-    /// `nil` where the replica runs an earlier release, which has no barrier. It has to be ready instead.
-    private func beginBarrier(_ replica: any ReplicaLink) throws -> String? {
-        do { return try replica.ask("barrier") } catch {
-            guard error.isCaused(by: .requestUnknown) else { throw error }
-            guard let report = try replica.page().report, report.readiness != .ready else { return nil }
-            throw CLIError(
-                "the replica is not ready: \(report.reason.worded(.command).text); ask another one, or add --allow-stale"
-            )
-        }
     }
 }

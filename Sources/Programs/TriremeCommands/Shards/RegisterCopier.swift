@@ -13,9 +13,7 @@ struct RegisterCopier {
     func contents() throws -> RegisterContents? {
         let answer: String
         do { answer = try host.ask(allowsStale ? "registers stale" : "registers") } catch {
-            // That is how an earlier release refuses a request that it does not know.
-            guard error.isCaused(by: .shardNotNamed) else { throw CLIError("the registers cannot be read: \(error)") }
-            return nil
+            throw CLIError("the registers cannot be read: \(error)")
         }
         return try Self.contents(answer[...])
     }

@@ -57,7 +57,7 @@ extension ReplicaLink {
     /// Of a host: the cluster file, and the ranges as the shards tell them now, and the shards that do not answer.
     func presentMap() throws -> (file: Configuration, map: ShardMap, silent: [Int]) {
         let before = try ClusterFile.parse(try ask("file").utf8).shards.map(\.id)
-        let owned = try (askIfKnown("reachable-ranges") ?? "none " + ask("ranges")).split(separator: " ").map {
+        let owned = try ask("reachable-ranges").split(separator: " ").map {
             try KeyRanges(words: $0)
         }
         let file = try ClusterFile.parse(try ask("file").utf8)
@@ -91,7 +91,6 @@ struct ShardList: ParsableCommand {
                     Terminal.say("    it does not answer, so this is what the others know of it")
                     continue
                 }
-                // A host of an earlier release cannot tell.
                 if !ranges.isEmpty, let sizes = try? link.ask("sizes \(shard.id)") { show(sizes) }
             }
             try link.refuseDisputed(among: KeyRanges(spans: [0...KeyRange.count - 1]))

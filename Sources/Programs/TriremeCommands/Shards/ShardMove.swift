@@ -130,14 +130,8 @@ struct MoveRun: ParsableArguments {
         for move in claimed.map({ [$0] }) ?? moves.map({ (ranges: $0.ranges, target: $0.target) }) {
             for first in stride(from: 0, to: move.ranges.spans.count, by: Self.spansInRequest) {
                 let ranges = KeyRanges(move.ranges.spans[first...].prefix(Self.spansInRequest).joined())
-                guard
-                    let ticket = try link.askIfKnown(
-                        "move \(move.target) \(ranges)" + (pace == "auto" ? "" : " \(pace)"))
-                else {
-                    throw CLIError("the host's release has no choice of pace: upgrade it, or leave --pace out")
-                }
+                let ticket: String = try link.ask("move \(move.target) \(ranges)" + (pace == "auto" ? "" : " \(pace)"))
                 tally = try follow(ticket, at: link, after: tally) { tally in
-                    // A host of an earlier release cannot tell.
                     var obstacle: String {
                         (try? link.ask("move-obstacle \(ticket)")).flatMap { $0.isEmpty ? nil : "; waiting, as \($0)" }
                             ?? ""

@@ -15,8 +15,6 @@ extension Steward {
             default: nil
             }
         if hasShares { try Self.checkKeepsShares(change, in: directory.layout) }
-        var warnings: [String] = []
-        if case .drainHost(let id, _) = change.kind { warnings = try await risksToHolds(draining: id, in: directory) }
         if let concerned { _ = try? await coordinator?.rounds.learnRanges(of: concerned, timeout: .seconds(2)) }
         var numbers = base.network.addresses.numbers
         if case .addHost(let name, _, _) = change.kind, HostName.isValid(name) {
@@ -41,12 +39,12 @@ extension Steward {
         if case .giveUpShards(let ids) = change.kind {
             return try await giveUp(ids, plan, in: directory, isDryRun: isDryRun)
         }
-        guard !isDryRun else { return ClusterChange.Plan(id: plan.id, steps: warnings + plan.steps) }
+        guard !isDryRun else { return plan }
         let decided = try await base.proposer.change { (directory) throws(TriremeError) in
             try planner.plan(change, in: &directory)
         }
         await catchUp()
-        return ClusterChange.Plan(id: decided.id, steps: warnings + decided.steps)
+        return decided
     }
 
     private static func checkKeepsShares(_ change: ClusterChange, in layout: Configuration) throws(TriremeError) {
@@ -72,37 +70,6 @@ extension Steward {
             .invalidArgument,
             "shard \(id) holds a share of the commuting commands, which its removal would lose: drain its hosts instead, or restore the cluster if the shard is lost"
         )
-    }
-
-    /// An earlier release drops held versions from the directory, and only the replica that has got the hold puts them back.
-    ///
-    /// - Returns: warnings, where this host cannot know whether there is a hold, or which release a host runs.
-    private func risksToHolds(draining id: Int, in directory: Directory) async throws(TriremeError) -> [String] {
-        let hosts: [Int] = directory.layout.members.map(\.id)
-        // Those releases are silent on this topic too.
-        let answers: [Int: [UInt8]] = await base.network.ask(all: hosts, .holds, [], timeout: .seconds(2))
-        let silent: [Int] = hosts.filter { answers[$0] == nil }
-        let earlier: [Int] = silent.filter { base.network.health(of: $0) == .alive }
-        let isHeld: Bool = directory.shards(of: id).contains { shard in
-            [directory, base.store.directory].contains { $0?.heldVersions[shard] != nil }
-                || base.supervisor.replicas[shard]?.host.hold.own != nil
-        }
-        guard isHeld else {
-            return earlier.contains(id)
-                ? [
-                    "Host \(id) runs a release before 0.9.0, so a hold of upgrades that it has got ends with this drain. To keep one, run trireme upgrade hold at a host that stays."
-                ] : []
-        }
-        guard earlier.isEmpty else {
-            throw TriremeError(
-                .invalidArgument,
-                "upgrades are held, and a release before 0.9.0 on \(Configuration.list("host", earlier)) would lose that hold in a drain: upgrade there first, or run trireme upgrade release"
-            )
-        }
-        guard case let down = silent.filter({ $0 != id }), !down.isEmpty else { return [] }
-        return [
-            "No answer comes from \(Configuration.list("host", down)). If a release before 0.9.0 returns there, it may end the hold of upgrades. To keep it, run trireme upgrade hold at a host that stays."
-        ]
     }
 
     private func giveUp(_ ids: [Int], _ plan: ClusterChange.Plan, in directory: Directory, isDryRun: Bool)

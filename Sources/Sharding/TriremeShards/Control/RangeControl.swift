@@ -5,7 +5,7 @@ import TriremeControl
 package final class RangeControl: Sendable {
     /// The requests that need no administrator.
     static let questions: [Substring] = [
-        "ranges", "reachable-ranges", "dispensable", "knows-all", "disputed", "moving", "move-obstacle", "sizes",
+        "ranges", "reachable-ranges", "dispensable", "disputed", "moving", "move-obstacle", "sizes",
     ]
     /// A pause ends so long after its backup has died.
     package static let pauseLimit: Duration = .seconds(15)
@@ -40,8 +40,6 @@ package final class RangeControl: Sendable {
         case ("sizes", 2, _) where !host.hasRanges: return ""
         case ("disputed", 1, _) where !host.hasRanges: return "\(KeyRanges([]))"
         case ("sizes", 2, let shard?): return try sizes(of: Int(clamping: shard))
-        // The backup command of an earlier release asks this. Its pause finds a shard that this host lacks.
-        case ("knows-all", 1, _): break
         case ("disputed", 1, _):
             let rounds = try reachRanges().rounds
             let skipped = silent.withLock { $0 }

@@ -1,7 +1,7 @@
 // What the directory asks of one host for the registers: to set them up, to move them to other keepers, and to recover them (PROTOCOL §23).
 
 struct RegisterDuty: Sendable {
-    /// The first keeper that the gossip sees may be stuck, or of an earlier release. After so long the others sweep too.
+    /// The first keeper that the gossip sees may be stuck. After so long the others sweep too.
     private static let sweepTimeout: Duration = .seconds(30)
 
     private let base: HostBase
@@ -103,17 +103,14 @@ struct RegisterDuty: Sendable {
             .unavailable, "their first use needs most hosts with shards: start \(Configuration.list("host", missing))")
     }
 
-    /// Returns whether a host has the registers of another directory. It throws for an earlier release, which cannot read a directory with registers.
+    /// Returns whether a host has the registers of another directory. It throws if a host is silent, since that one may have them.
     private func survey(_ hosts: [Int]) async throws(TriremeError) -> Bool {
         let answers = await base.network.ask(all: hosts, .registers, [], timeout: .seconds(2), includesDead: true)
-        let unfit = hosts.filter { [nil, [], RegisterNode.Fitness.keepsWayBack].contains(answers[$0]) }.sorted()
-        guard !unfit.isEmpty else { return answers.values.contains(RegisterNode.Fitness.hasRegisters) }
-        let list = Configuration.list("host", unfit)
+        let silent: [Int] = hosts.filter { answers[$0] == nil }.sorted()
+        guard !silent.isEmpty else { return answers.values.contains(RegisterNode.Fitness.hasRegisters) }
         throw TriremeError(
             .unavailable,
-            answers[unfit[0]] != RegisterNode.Fitness.keepsWayBack
-                ? "they need release 0.8.0 or a later one on every host that runs: upgrade or stop \(list)"
-                : "they end the way back to earlier releases, and level keeps that open: take it out of the cluster file of \(list)"
+            "their first use needs an answer from every host that runs: check or stop \(Configuration.list("host", silent))"
         )
     }
 

@@ -16,9 +16,8 @@ final class RegisterNode: @unchecked Sendable {
         /// From a keeper whose file is a copy, and which waits for all answers. So other copies may answer it too.
         case requestOfCopy(RegisterRequest)
     }
-    /// A host's answer to an empty message, which asks whether it may use registers. Release 0.7.0 gives an empty one.
+    /// A host's answer to an empty message, which asks whether it has registers already.
     enum Fitness {
-        static let keepsWayBack: [UInt8] = [1]
         static let hasRegisters: [UInt8] = [2]
         static let fit: [UInt8] = [3]
     }
@@ -38,8 +37,6 @@ final class RegisterNode: @unchecked Sendable {
     private static let callsMaximum: Int = 1_024
     /// Remote clients leave room for the host's own callers, such as a leader that has to renew.
     private static let remoteCallsMaximum: Int = 768
-    /// The newest cluster version of the releases without registers.
-    private static let levelOfEarlierReleases: Int = 19
     private static let messages: Wire<Message> = TransactionCoding.wire()
 
     var me: Keeper { Keeper(host: host, number: directory.incarnation) }
@@ -78,10 +75,7 @@ final class RegisterNode: @unchecked Sendable {
         }
         proposer = Self.proposer(at: host) { network.tell($1, .registers, Self.messages.encode(.request($0))) }
         proposerInDoubt = Self.proposer(at: host) { [own] request, hosts in
-            // Release 0.8.0 knows only the second form.
-            for message: Message in [.requestInDoubt(request), .request(request)]
-                + (own.asksCopies ? [.requestOfCopy(request)] : [])
-            {
+            for message: Message in [.requestInDoubt(request)] + (own.asksCopies ? [.requestOfCopy(request)] : []) {
                 network.tell(hosts.filter { $0 != host || own.isAsked }, .registers, Self.messages.encode(message))
             }
         }
@@ -95,7 +89,6 @@ final class RegisterNode: @unchecked Sendable {
                 if directory.hasStoredRegisters, oldCopy.review() { self?.store.take(request) }
             case .reply(let reply): self?.receive(reply)
             case .diskIsFull(let other): self?.fullDisks.note(host: other)
-            case nil where directory.file.level ?? .max <= Self.levelOfEarlierReleases: reply(Fitness.keepsWayBack)
             case nil: reply(self?.store.summary.wasSetUp == true ? Fitness.hasRegisters : Fitness.fit)
             }
         }
