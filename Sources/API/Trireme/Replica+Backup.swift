@@ -49,7 +49,7 @@ extension Replica {
     public func backup(to path: String, allowStale: Bool = false) async throws(TriremeError) -> WrittenBackup {
         try await backup(to: path, allowStale: allowStale, keyFile: nil)
     }
-    /// Writes an encrypted backup, as ``backup(to:allowStale:)->_`` writes a plain one. It needs the trait `Encryption`.
+    /// Writes an encrypted backup, as ``backup(to:allowStale:)`` writes a plain one. It needs the trait `Encryption`.
     ///
     /// - Parameter keyFile: the path of a file from `trireme keygen`. Its newest secret encrypts the backup. With `nil` the backup is plain.
     /// - Throws: also `invalidConfiguration` where the key file cannot be used.
@@ -74,11 +74,6 @@ extension Replica {
         } catch {
             throw error.worded(.swift)
         }
-    }
-    /// The same without a result, as the first releases had it.
-    @_disfavoredOverload
-    public func backup(to path: String, allowStale: Bool = false) async throws(TriremeError) {
-        let _: WrittenBackup = try await backup(to: path, allowStale: allowStale)
     }
 
     /// Writes a snapshot of what this replica has executed, so that the next start has less to execute. Returns when it is durable.

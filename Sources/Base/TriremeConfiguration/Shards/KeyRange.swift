@@ -83,9 +83,6 @@ public struct ShardKey: Hashable, Sendable, ExpressibleByStringLiteral {
     /// never changes.
     @usableFromInline package let lock: UInt64
 
-    /// The former name of ``init(utf8:)``. Two spellings of one text get two shards and two locks.
-    @available(*, deprecated, renamed: "init(utf8:)", message: "Spellings differ. A new service takes init(text:).")
-    public init(_ key: String) { self.init(utf8: key) }
     /// The bytes of a text as it is spelled, like a key of Redis. If your state finds the text with `==`, use `init(text:)`.
     @inlinable public init(utf8 key: String) {
         range = KeyRange.of(key)
