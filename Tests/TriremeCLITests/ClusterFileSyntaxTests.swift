@@ -83,8 +83,8 @@ import Trireme
             .replacingOccurrences(of: "}]\n", with: "},],\n")
         var files = [commented, Self.plain.replacingOccurrences(of: "\n", with: "\r\n")].map { Data($0.utf8) }
         files.append(Data([0xEF, 0xBB, 0xBF]) + Data(Self.plain.utf8))
-        for encoding in [String.Encoding.utf16LittleEndian, .utf16BigEndian, .utf32LittleEndian, .utf32BigEndian] {
-            files.append(try #require(Self.plain.data(using: encoding)))
+        for encoding in [String.Encoding.utf16LittleEndian, .utf16BigEndian] {
+            #expect(refusal(try #require(Self.plain.data(using: encoding))).contains("save it as UTF-8"))
             files.append(try #require(("\u{feff}" + Self.plain).data(using: encoding)))
         }
         for (number, file) in files.enumerated() { #expect(try ClusterFile.parse(file) == expected, "file \(number)") }

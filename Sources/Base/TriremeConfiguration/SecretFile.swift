@@ -22,7 +22,7 @@ package struct SecretFile: Sendable {
     }
     private var reason: String { String(cString: strerror(errno)) }
 
-    /// The file's text, in whichever encoding an editor has saved it.
+    /// The file's text, as ``SettingsEncoding`` reads it.
     /// - Parameter isPublic: other users may read it, as they may a certificate.
     package func read(isPublic: Bool = false) throws(TriremeError) -> String {
         // A named pipe without a writer would block for ever.

@@ -65,7 +65,7 @@ extension SettingsParser {
             return "\(found) is a typographic quote, as word processors set them; write \" instead"
         }
         switch found {
-        case "\0": return "zero bytes stand here, as an interrupted write leaves them: copy the file again"
+        case "\0": return "zero bytes stand here: copy the file again, or save it as UTF-8"
         case "'": return "names and texts stand in double quotes, not in single ones"
         case "`": return "` does not belong to JSON: take out the lines with ``` that were copied along"
         case "#": return "a comment begins with // here, not with #"

@@ -44,7 +44,7 @@ package struct CommandFile {
             number += 1
             guard !line.contains(0) else {
                 throw refusal(
-                    "has a zero byte in line \(number), so it is not text: unpack it, or write binary commands as "
+                    "has a zero byte in line \(number), so it is not text: unpack it, save it as UTF-8, or write binary commands as "
                         + "hexadecimal lines into a file named *.hex")
             }
             if line.allSatisfy(Self.isBlank) { continue }
