@@ -46,23 +46,26 @@ import Trireme
     @Test func aSlipHasItsPlaceAndItsCause() {
         let cases: [(piece: String, replacement: String, place: String, cause: String)] = [
             ("\"eth1\",", "\"eth1\"", "line 3, column 22", "a comma is missing"),
-            ("1500,", "1500;", "line 4, column 14", "not a semicolon"),
+            ("1500,", "1500;", "line 4, column 14", "; (U+003B) is not expected here; a comma"),
             ("\"mtu\":", "\"mtu\" =", "line 4, column 9", "a colon"),
             ("\"mtu\":", "mtu:", "line 4, column 3", "mtu needs double quotes"),
-            ("\"mtu\":", "'mtu':", "line 4, column 3", "not in single ones"),
-            ("\"mtu\":", "“mtu”:", "line 4, column 3", "“ is a typographic quote"),
-            ("\"eth1\"", "\"eth1”", "line 3, column 16", "” is a typographic quote"),
+            ("\"mtu\":", "'mtu':", "line 4, column 3", "' (U+0027) is not expected here"),
+            (
+                "\"mtu\":", "“mtu”:", "line 4, column 3",
+                "“ (U+201C) is not expected here; the name of a setting in double quotes"
+            ),
+            ("\"eth1\"", "\"eth1”", "line 3, column 16", "no closing double quote (U+0022)"),
             ("\"eth1\"", "eth1", "line 3, column 16", "a text needs double quotes: \"eth1\""),
             ("1500", "01500", "line 4, column 10", "01500 is not a JSON number"),
             ("1500", "+1500", "line 4, column 10", "+1500 is not a JSON number"),
             ("1500", "True", "line 4, column 10", "small letters: true"),
-            ("1500,", "1500, # of the path", "line 4, column 16", "a comment begins with //"),
+            ("1500,", "1500, # of the path", "line 4, column 16", "# (U+0023)"),
             ("1500,", "1500, /* of the path", "line 4, column 16", "no end"),
             ("\"mtu\"", "\u{a0}\"mtu\"", "line 4, column 3", "U+00A0"),
             ("\"10.0.0.3\"}]", "\"10.0.0.3\"}", "line 6, column 1", "} cannot close what began in line 5, column 14"),
             ("}]\n}", "}]\n", "line 1, column 1", "a closing } is missing"),
             ("}]\n}", "}]\n}}", "line 6, column 2", "nothing may follow"),
-            ("{\n", "```json\n{\n", "line 1, column 1", "```"),
+            ("{\n", "```json\n{\n", "line 1, column 1", "` (U+0060)"),
             ("eth1", "eth\\1", "line 3, column 20", "a backslash"),
             ("eth1", "\\ud800", "line 3, column 17", "a backslash"),
         ]
