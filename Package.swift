@@ -311,7 +311,7 @@ let tests = layer(
     suite(
         "TriremeCLITests", "Trireme", "TriremeAdmin", "TriremeCLI", "TriremeCLISupport", "TriremeCommands",
         "TriremeCore", "TriremeKeyValue", "TriremeReports", "TriremeRuntime", "TriremeShards", "TriremeStorage",
-        "TriremeTerminal",
+        "TriremeTerminal", "TriremeTLS",
         "TriremeTuning"),
     suite(
         "TriremeBenchTests", "CAllocations", "Trireme", "TriremeBench", "TriremeBenchSuite", "TriremeCLISupport",

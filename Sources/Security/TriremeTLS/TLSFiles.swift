@@ -14,6 +14,8 @@ package enum TLSFiles {
     /// Follows the words that no trusted authority has signed a certificate.
     static let chainAdvice: String =
         "trust the root and not only an intermediate authority, and put intermediates after the certificate"
+    private static let layoutAdvice: String =
+        "copy the file again, with each BEGIN and END on a line of its own and nothing before it"
 
     /// TLS 1.3 only. With a `clientAuthority`, a client needs a certificate from it.
     package static func serverContext(_ tls: Configuration.TLS) throws(TriremeError) -> NIOSSLContext {
@@ -88,10 +90,10 @@ package enum TLSFiles {
                 }
             throw certificateFile(path).refusal(problem)
         }
-        guard let found = try? NIOSSLCertificate.fromPEMBytes(pem(text)),
+        guard let found = try? NIOSSLCertificate.fromPEMBytes(Array(text.utf8)),
             found.count == text.ranges(of: "-----BEGIN CERTIFICATE-----").count
         else {
-            throw certificateFile(path).refusal("holds a certificate that is damaged or cut short: copy the file again")
+            throw certificateFile(path).refusal("holds a certificate that is damaged or cut short: \(layoutAdvice)")
         }
         return found
     }
@@ -109,20 +111,13 @@ package enum TLSFiles {
             throw file.refusal(
                 "is encrypted, and Trireme cannot ask for a passphrase: decrypt it with openssl pkey -in FILE -out NEW")
         }
-        guard let key = try? NIOSSLPrivateKey(bytes: pem(text), format: .pem) else {
-            throw file.refusal("is damaged, or is not an ECDSA or RSA key for TLS: copy the file again")
+        guard let key = try? NIOSSLPrivateKey(bytes: Array(text.utf8), format: .pem) else {
+            throw file.refusal("is damaged, or is not an ECDSA or RSA key for TLS: \(layoutAdvice)")
         }
         return key
     }
 
-    static func privateKeyText(_ path: String) throws(TriremeError) -> [UInt8] { pem(try keyFile(path).read()) }
-
-    /// Without the indentation, carriage returns and byte order marks that editors and `cat` leave.
-    private static func pem(_ text: String) -> [UInt8] {
-        let lines = text.replacing("\u{FEFF}", with: "").replacing("----------", with: "-----\n-----")
-            .split(whereSeparator: \.isNewline).map { $0.drop(while: \.isWhitespace) }
-        return Array((lines.joined(separator: "\n") + "\n").utf8)
-    }
+    static func privateKeyText(_ path: String) throws(TriremeError) -> [UInt8] { Array(try keyFile(path).read().utf8) }
 
     /// When all certificates of a chain are valid.
     package static func validity(of chain: [NIOSSLCertificate]) -> (start: time_t, end: time_t) {
