@@ -208,21 +208,9 @@ package enum ClusterSchema {
         return "the setting \"\(name)\" is not known; the nearest is \"\(shown)\": correct it, or take it out"
     }
 
-    /// Levenshtein's: how many letters to insert, delete or replace. Case counts for nothing, so that `clusterId` is near.
-    static func distance(_ a: String, _ b: String) -> Int {
+    /// How many letters to insert or delete. Case counts for nothing, so that `clusterId` is near.
+    private static func distance(_ a: String, _ b: String) -> Int {
         // No setting has a longer name, and the work grows with the length.
-        let a = Array(a.prefix(64).lowercased().utf8.prefix(64))
-        let b = Array(b.prefix(64).lowercased().utf8.prefix(64))
-        var row = Array(0...b.count)
-        for i in 0..<a.count {
-            var diagonal = row[0]
-            row[0] = i + 1
-            for j in 0..<b.count {
-                let replaced = diagonal + (a[i] == b[j] ? 0 : 1)
-                diagonal = row[j + 1]
-                row[j + 1] = min(replaced, row[j] + 1, diagonal + 1)
-            }
-        }
-        return row[b.count]
+        Array(a.lowercased().utf8).difference(from: Array(b.prefix(64).lowercased().utf8.prefix(64))).count
     }
 }
