@@ -141,7 +141,7 @@ let byzantine = layer(
 /// Keys, TLS and users. Only the trait Encryption builds them.
 let security = layer(
     "Sources/Security",
-    module("TriremeEncryption", "CTriremeCrypto", "TriremeConfiguration", "TriremeTransport"),
+    module("TriremeEncryption", "CTriremeCrypto", "TriremeConfiguration", "TriremeCore", "TriremeTransport"),
     module("TriremeTLS", "CTriremeCrypto", "TriremeConfiguration", nioSSL),
     module("TriremeAccess", "TriremeConfiguration", "TriremeEncryption", "TriremeTLS", nioSSL),
     .target(name: "CTriremeCrypto", dependencies: [nioSSL]))
@@ -315,7 +315,7 @@ let tests = layer(
         "TriremeTuning"),
     suite(
         "TriremeBenchTests", "CAllocations", "Trireme", "TriremeBench", "TriremeBenchSuite", "TriremeCLISupport",
-        "TriremeExecution",
+        "TriremeCore", "TriremeExecution",
         "TriremeRuntime", "TriremeStorage", "TriremeTerminal", histogram),
     .testTarget(
         name: "TriremeExplorerTests", dependencies: ["TriremeCore", "TriremeExplorer"], swiftSettings: settings),

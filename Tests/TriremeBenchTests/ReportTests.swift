@@ -3,6 +3,7 @@ import Testing
 import Trireme
 import TriremeBench
 import TriremeCLISupport
+import TriremeCore
 import TriremeTerminal
 
 @Suite struct ReportTests {
@@ -31,7 +32,7 @@ import TriremeTerminal
         #expect(Format.duration(microseconds: 87.04) == "87.0 µs")
         #expect(Format.duration(microseconds: 2_810) == "2.81 ms")
         #expect(Format.duration(microseconds: 2_500_000) == "2.50 s")
-        #expect(Format.hex(255) == "00000000000000ff")
+        #expect(UInt64(255).hex() == "00000000000000ff")
     }
 
     @Test func aMachineThatStoodStillIsNamed() {

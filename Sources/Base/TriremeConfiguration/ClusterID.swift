@@ -1,4 +1,5 @@
 // The name of a cluster: what tells its datagrams and its logs from those of every other.
+import TriremeCore
 
 /// 128 bits, best random.
 public struct ClusterID: Hashable, Sendable, CustomStringConvertible, LosslessStringConvertible {
@@ -30,10 +31,5 @@ public struct ClusterID: Hashable, Sendable, CustomStringConvertible, LosslessSt
     }
 
     /// 32 hexadecimal digits.
-    public var description: String { Self.hex(high) + Self.hex(low) }
-
-    private static func hex(_ word: UInt64) -> String {
-        let digits = String(word, radix: 16)
-        return String(repeating: "0", count: 16 - digits.count) + digits
-    }
+    public var description: String { high.hex() + low.hex() }
 }

@@ -55,12 +55,6 @@ package enum Format {
         return fixed(microseconds / 1_000_000, 2) + " s"
     }
 
-    /// Hexadecimal, sixteen digits.
-    package static func hex(_ word: UInt64) -> String {
-        let digits = String(word, radix: 16)
-        return String(repeating: "0", count: 16 - digits.count) + digits
-    }
-
     package static func padded(_ text: String, _ width: Int) -> String {
         String(repeating: " ", count: max(0, width - text.count)) + text
     }

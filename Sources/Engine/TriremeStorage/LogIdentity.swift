@@ -21,11 +21,7 @@ public struct LogIdentity: Hashable, Sendable {
     }
 
     /// The cluster's identifier as in its configuration: 32 hexadecimal digits.
-    public var cluster: String { Self.digits(clusterHigh, 16) + Self.digits(clusterLow, 16) }
-    static func digits(_ word: UInt64, _ count: Int) -> String {
-        let text = String(word, radix: 16)
-        return String(repeating: "0", count: count - text.count) + text
-    }
+    public var cluster: String { clusterHigh.hex() + clusterLow.hex() }
 
     /// Whether it is the same but for a salt that one of both does not know.
     func matches(_ other: LogIdentity) -> Bool {

@@ -2,6 +2,7 @@
 import CTrireme
 import Trireme
 import TriremeClientProtocol
+import TriremeCore
 
 final class ServedReplica {
     var bulletin: Bulletin
@@ -28,7 +29,7 @@ final class ServedReplica {
         let query = UnsafeRawBufferPointer(start: found.bytes, count: found.count)
         let read = FatalRead(query)
         if exchange(&logged, with: read) != read {
-            let hex = query.prefix(32).map { String(0x100 + Int($0), radix: 16).dropFirst() }.joined()
+            let hex = query.prefix(32).map { $0.hex() }.joined()
             replica.host.warn(
                 "state machine: this process crashes in a remote client's read of \(query.count) bytes, which begins with 0x\(hex)"
             )

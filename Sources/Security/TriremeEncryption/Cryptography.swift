@@ -1,5 +1,6 @@
 // Random bytes, hashes and comparisons for code that handles secrets.
 import CTriremeCrypto
+import TriremeCore
 
 package enum Cryptography {
     package static let hashBytes: Int = Int(TRM_HASH_BYTES)
@@ -50,7 +51,7 @@ package enum Cryptography {
 /// Bytes as lower-case hexadecimal digits, and back.
 package enum Hexadecimal {
     package static func text(_ bytes: some Sequence<UInt8>) -> String {
-        bytes.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined()
+        bytes.map { $0.hex() }.joined()
     }
 
     /// Nil unless the text is an even number of digits.

@@ -1,4 +1,5 @@
 // JSON as it is written: members stay in the order in which they were given, so that two reports compare line by line.
+import TriremeCore
 
 package indirect enum JSON: Sendable, Equatable, ExpressibleByStringLiteral {
     case null
@@ -98,9 +99,7 @@ package indirect enum JSON: Sendable, Equatable, ExpressibleByStringLiteral {
             case "\"": out += "\\\""
             case "\\": out += "\\\\"
             case "\n": out += "\\n"
-            case _ where scalar.value < 0x20:
-                let digits = String(scalar.value, radix: 16)
-                out += "\\u" + String(repeating: "0", count: 4 - digits.count) + digits
+            case _ where scalar.value < 0x20: out += "\\u" + scalar.value.hex(digits: 4)
             default: out.unicodeScalars.append(scalar)
             }
         }

@@ -1,5 +1,6 @@
 // Tells a member without a directory under which types its cluster was founded, since every signature and link covers those.
 import TriremeByzantineCore
+import TriremeCore
 
 /// The token is the founding types' hash, masked with the hash of the shared types. So a program whose commands, events or state differ comes
 /// to other terms, and nobody hears it. A false token does no more harm than that.
@@ -7,10 +8,7 @@ enum JoinToken {
     private static let digits: Int = 64
 
     static func text(foundingTypes: Hash, sharedTypes: Hash) -> String {
-        zip(foundingTypes.words, sharedTypes.words).map { founding, shared in
-            let word = String(founding ^ shared, radix: 16)
-            return String(repeating: "0", count: 16 - word.count) + word
-        }.joined()
+        zip(foundingTypes.words, sharedTypes.words).map { ($0 ^ $1).hex() }.joined()
     }
 
     static func foundingTypes(from text: String, sharedTypes: Hash) throws(TriremeError) -> Hash {

@@ -1,4 +1,5 @@
 // The name of a feed's file says what the file holds, so a start reads no file, and a rename commits an append.
+import TriremeCore
 
 struct FeedFileName: Equatable, CustomStringConvertible {
     private static var feeds: [Substring] { ["events", "commands"] }
@@ -22,10 +23,6 @@ struct FeedFileName: Equatable, CustomStringConvertible {
     }
 
     var description: String {
-        func digits(_ position: UInt128) -> String {
-            let text = String(position, radix: 16)
-            return String(repeating: "0", count: 32 - text.count) + text
-        }
-        return "\(Self.feeds[feed])-\(digits(span.after))-\(digits(span.last))-\(bytes)"
+        "\(Self.feeds[feed])-\(span.after.hex())-\(span.last.hex())-\(bytes)"
     }
 }

@@ -7,7 +7,7 @@ extension LogIdentity {
     /// The time in seconds and 32 drawn bits, a mark of 32 bits that follows from the rest, and the backup's checksum.
     public static func drawCluster(backupChecksum checksum: UInt32) -> String {
         let high = UInt64(clamping: time(nil)) << 32 | UInt64(UInt32.random(in: 0 ... .max))
-        return digits(high, 16) + digits(UInt64(mark(high, checksum)) << 32 | UInt64(checksum), 16)
+        return high.hex() + (UInt64(mark(high, checksum)) << 32 | UInt64(checksum)).hex()
     }
     private static func mark(_ high: UInt64, _ checksum: UInt32) -> UInt32 {
         // "TRMR" keeps an identifier of zeros from having the mark.

@@ -17,10 +17,7 @@ package struct FileManifest: Equatable, Sendable {
         }
 
         /// The name under which a data directory or a pool keeps it.
-        package var storedName: String {
-            let digits = String(id, radix: 16)
-            return String(repeating: "0", count: 32 - digits.count) + digits
-        }
+        package var storedName: String { id.hex() }
     }
     /// One block of a file.
     package struct Block: Sendable {

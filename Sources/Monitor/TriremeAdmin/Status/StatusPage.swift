@@ -66,7 +66,7 @@ extension StatusPage {
     /// A counter's value as people write it.
     package static func text(_ name: String, _ value: UInt64) -> String {
         switch name {
-        case "stateHash": Format.hex(value)
+        case "stateHash": value.hex()
         case "strangerAddress": StrangerWarning.text(value)
         default: Format.grouped(value)
         }

@@ -1,6 +1,7 @@
 // What one load found: as JSON by the contract of `trireme bench`, and as a table.
 import Trireme
 import TriremeCLISupport
+import TriremeCore
 import TriremeTerminal
 
 /// One second of a measurement.
@@ -191,7 +192,7 @@ package struct BenchResult: Sendable {
             "residentMebibytes": .number(mebibytes(replica.residentBytes)),
             "configuredMebibytes": .number(mebibytes(replica.configuredBytes)),
             "commitIndex": .unsigned(replica.commitIndex),
-            "stateHash": .string(Format.hex(replica.stateHash)),
+            "stateHash": .string(replica.stateHash.hex()),
             "executedCommands": .unsigned(replica.executedCommands),
             "allocations": replica.allocations.map(JSON.unsigned) ?? .null,
             "wasKilled": .bool(replica.wasKilled), "placement": .string(replica.placement),
@@ -232,7 +233,7 @@ package struct BenchResult: Sendable {
                     ? "-" : Format.duration(microseconds: replica.percentiles.microseconds(at: 0.5)),
                 Format.fixed(replica.cpuSeconds, 2), Format.fixed(Self.mebibytes(replica.residentBytes), 1) + " MiB",
                 Format.fixed(Self.mebibytes(replica.configuredBytes), 1) + " MiB", "\(replica.commitIndex)",
-                replica.wasKilled ? "killed" : Format.hex(replica.stateHash),
+                replica.wasKilled ? "killed" : replica.stateHash.hex(),
             ])
         }
         var lines = Format.table(rows)

@@ -1,6 +1,7 @@
-// A run as one page: no file, font or script beside it, and readable wherever it is opened.
 import Glibc
 import TriremeCLISupport
+// A run as one page: no file, font or script beside it, and readable wherever it is opened.
+import TriremeCore
 import TriremeTerminal
 
 package struct HTMLReport {
@@ -195,7 +196,7 @@ package struct HTMLReport {
                 Format.grouped(Int(replica.commandsPerSecond)),
                 Format.fixed(replica.cpuSeconds, 2),
                 Format.fixed(Double(replica.residentBytes) / 1_048_576, 1) + " MiB",
-                "\(replica.commitIndex)", replica.wasKilled ? "killed" : Format.hex(replica.stateHash),
+                "\(replica.commitIndex)", replica.wasKilled ? "killed" : replica.stateHash.hex(),
             ])
         }
         return HTML.table(rows)

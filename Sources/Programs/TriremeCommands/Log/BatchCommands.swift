@@ -111,7 +111,7 @@ enum BatchCommands {
     }
 
     private static func hex(_ bytes: ArraySlice<UInt8>) -> [String] {
-        bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }
+        bytes.map { $0.hex() }
     }
     private static func row(_ bytes: ArraySlice<UInt8>) -> String {
         let digits = hex(bytes).joined(separator: " ") + String(repeating: "   ", count: rowBytes - bytes.count)

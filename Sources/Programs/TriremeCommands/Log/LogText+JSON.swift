@@ -22,7 +22,7 @@ extension LogText {
                 (0..<Limits.members).filter { !cut[$0].isEmpty }.map {
                     .members([
                         "lane": .integer($0), "generation": json(cut[$0].generation),
-                        "sequence": .unsigned(cut[$0].sequence), "digest": .string(Format.hex(cut[$0].digest)),
+                        "sequence": .unsigned(cut[$0].sequence), "digest": .string(cut[$0].digest.hex()),
                     ])
                 }),
         ])
@@ -112,7 +112,7 @@ extension LogText {
     /// Whose log, and where it lies.
     static func json(_ path: String, _ superblock: Superblock, isInUse: Bool) -> JSON {
         .members([
-            "directory": .string(path), "clusterID": .string(cluster(superblock.identity)),
+            "directory": .string(path), "clusterID": .string(superblock.identity.cluster),
             "replica": .integer(superblock.identity.replica.index), "group": .integer(Int(superblock.identity.group)),
             "segments": .integer(superblock.geometry.segments),
             "segmentBytes": .integer(superblock.geometry.segmentBytes), "isInUse": .bool(isInUse),
@@ -138,7 +138,7 @@ extension LogText {
                 .init(name: "commands", value: .integer(Int(header.content.count))),
                 .init(name: "commandBytes", value: .integer(header.content.commandStride)),
                 .init(name: "form", value: header.content.form.map { .string("\($0)") } ?? .null),
-                .init(name: "digest", value: .string(Format.hex(header.content.digest))),
+                .init(name: "digest", value: .string(header.content.digest.hex())),
             ]
             if let bytes = BatchCommands.uncompressedBytes(of: record) {
                 members.append(.init(name: "uncompressedBytes", value: .integer(Int(bytes))))

@@ -4,8 +4,7 @@ import TriremeStorage
 import TriremeTerminal
 
 enum LogText {
-    static func checksum(_ value: UInt32) -> String { String(Format.hex(UInt64(value)).suffix(8)) }
-    static func cluster(_ i: LogIdentity) -> String { Format.hex(i.clusterHigh) + Format.hex(i.clusterLow) }
+    static func checksum(_ value: UInt32) -> String { value.hex() }
     static func mebibytes(_ bytes: some BinaryInteger) -> String {
         Format.significant(Double(bytes) / Double(1 << 20)) + " MiB"
     }
@@ -28,7 +27,7 @@ enum LogText {
         let i = superblock.identity
         let g = superblock.geometry
         var lines = [
-            "\(path): cluster \(cluster(i)), replica \(i.replica), group \(i.group), \(g.segments) segments of "
+            "\(path): cluster \(i.cluster), replica \(i.replica), group \(i.group), \(g.segments) segments of "
                 + "\(mebibytes(g.segmentBytes))" + (superblock.devicePlaces == nil ? "" : " on a raw device")
         ]
         if isInUse {

@@ -180,7 +180,7 @@ struct BackupCommand: ParsableCommand {
         Terminal.say("\(place) is whole")
         let rows = [
             ("cluster", found.owner.cluster), ("slot", "\(found.slot)"),
-            ("time", utcText(microseconds: found.timestamp)), ("digest", found.digest.map(Format.hex) ?? "none"),
+            ("time", utcText(microseconds: found.timestamp)), ("digest", found.digest?.hex() ?? "none"),
             ("partitions", "\(found.partitions)"), ("bytes", Format.grouped(found.totalBytes)),
         ]
         for (name, value) in rows { Terminal.say(name + String(repeating: " ", count: 12 - name.count) + value) }

@@ -1,5 +1,6 @@
 // The user's state machine without its type: how to make it, how to route its commands, and how to show its bytes.
 import Trireme
+import TriremeCore
 import TriremeExecution
 
 struct Blueprint {
@@ -93,7 +94,7 @@ struct Wording {
         if bytes.allSatisfy({ (32..<127).contains($0) }) {
             return "\"\(String(decoding: shown, as: UTF8.self))\"" + rest
         }
-        return "[" + shown.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined(separator: " ") + "]" + rest
+        return "[" + shown.map { $0.hex() }.joined(separator: " ") + "]" + rest
     }
     func events(_ events: [[UInt8]]) -> String { "[" + events.map(event).joined(separator: ", ") + "]" }
 }
