@@ -72,7 +72,8 @@ let engine = layer(
     module("TriremeStorage", "CTrireme", "TriremeCore"),
     module("TriremeTransport", "CTrireme", "TriremeCore"),
     module(
-        "TriremeRuntime", "CTrireme", "TriremeCore", "TriremeRequests", "TriremeStateMachine", "TriremeStorage",
+        "TriremeRuntime", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRequests", "TriremeStateMachine",
+        "TriremeStorage",
         "TriremeTransport", lz4),
     module(
         "TriremeExecution", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeRuntime", "TriremeSchema",

@@ -1,17 +1,21 @@
 // A `Date`'s seconds since 2001 as a text of RFC 3339, such as 2027-01-15T08:00:00Z.
 import Glibc
+import TriremeConfiguration
 
 enum DateText {
     private static let secondsFrom1970: Int = 978_307_200
+    private static let format: String = "%4Y-%m-%dT%T"
 
     /// `nil` outside the years 1 to 9999, and where no text of nine decimals gives this very number.
     static func text(_ seconds: Double) -> String? {
         guard let whole = Int(exactly: seconds.rounded(.down)), (-63_113_904_000..<252_423_993_600).contains(whole)
         else { return nil }
-        let start = calendarText(unix: whole + secondsFrom1970)
+        let start = calendarText(unix: whole + secondsFrom1970, format: format)
         return [0, 3, 6, 9].lazy.map { decimals in
-            let fraction = Int(((seconds - Double(whole)) * pow(10, Double(decimals))).rounded())
-            return start + (decimals == 0 ? "" : "." + padded(fraction, decimals)) + "Z"
+            // The leading 1 keeps the zeros after the point.
+            let scale: Double = pow(10, Double(decimals))
+            let digits: String = String(Int(scale + ((seconds - Double(whole)) * scale).rounded()))
+            return start + (decimals == 0 ? "" : "." + digits.dropFirst()) + "Z"
         }.first { Self.seconds($0) == seconds }
     }
 
@@ -27,22 +31,9 @@ enum DateText {
         (parts.tm_year, parts.tm_mon, parts.tm_mday) = (numbers[0] - 1900, numbers[1] - 1, numbers[2])
         (parts.tm_hour, parts.tm_min, parts.tm_sec) = (numbers[3], numbers[4], numbers[5])
         let local = timegm(&parts)
-        guard calendarText(unix: local) == "\(match.1)T\(match.2)" else { return nil }
+        guard calendarText(unix: local, format: format) == "\(match.1)T\(match.2)" else { return nil }
         let (hours, minutes) = (Int(match.5 ?? "") ?? 0, Int(match.6 ?? "") ?? 0)
         let offset = (match.4 == "-" ? -60 : 60) * (60 * hours + minutes)
         return Double(local - offset - secondsFrom1970) + (Double(match.3 ?? "") ?? 0)
-    }
-
-    private static func calendarText(unix: Int) -> String {
-        var (unix, parts) = (unix, tm())
-        gmtime_r(&unix, &parts)
-        let two = [parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec].map {
-            padded(Int($0), 2)
-        }
-        return "\(padded(Int(parts.tm_year) + 1900, 4))-\(two[0])-\(two[1])T\(two[2]):\(two[3]):\(two[4])"
-    }
-
-    private static func padded(_ number: Int, _ digits: Int) -> String {
-        String(repeating: "0", count: max(0, digits - String(number).count)) + String(number)
     }
 }

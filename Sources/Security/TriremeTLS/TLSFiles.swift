@@ -164,13 +164,7 @@ package enum TLSFiles {
         return end < now + warningDays * 86_400 ? "\(subject) expires on \(date(end)): \(renew)" : nil
     }
 
-    package static func date(_ time: time_t) -> String {
-        var (time, parts) = (time, tm())
-        gmtime_r(&time, &parts)
-        var text = [UInt8](repeating: 0, count: 40)
-        let count = strftime(&text, text.count, "%Y-%m-%d %H:%M UTC", &parts)
-        return String(decoding: text[..<count], as: UTF8.self)
-    }
+    package static func date(_ time: time_t) -> String { calendarText(unix: time, format: "%F %R UTC") }
 
     private static func certificateFile(_ path: String) -> SecretFile {
         SecretFile(

@@ -200,6 +200,11 @@ import TriremeExecution
         #expect(
             try bytes.withUnsafeBytes { try coder.decode($0, as: .command, isReadable: true).line } == line(forms[0]))
         #expect(try bytes.withUnsafeBytes { try coder.decode($0, as: .command).line }.contains("_time"))
+        for time in [#""0001-02-03T04:05:06Z""#, #""2001-01-01T00:00:00.000000007Z""#] {
+            let encoded: [UInt8] = try coder.encode(Array(line(time).utf8), as: .command)
+            #expect(
+                try encoded.withUnsafeBytes { try coder.decode($0, as: .command, isReadable: true).line } == line(time))
+        }
         for wrong in [#""2027-02-30T08:00:00Z""#, #""2027-01-15T08:00:00""#, "1800000000"] {
             #expect(
                 #expect(throws: TriremeError.self) { try coder.encode(Array(line(wrong).utf8), as: .command) }?.message

@@ -1,6 +1,7 @@
-import Glibc
-import TriremeCLISupport
 // A run as one page: no file, font or script beside it, and readable wherever it is opened.
+import Glibc
+import Trireme
+import TriremeCLISupport
 import TriremeCore
 import TriremeTerminal
 
@@ -46,14 +47,7 @@ package struct HTMLReport {
         "\(Self.date) UTC; " + (result.setupLines + result.behindLines).joined(separator: "; ")
     }
 
-    private static var date: String {
-        var now = time(nil)
-        var parts = tm()
-        gmtime_r(&now, &parts)
-        var text = [CChar](repeating: 0, count: 32)
-        strftime(&text, text.count, "%Y-%m-%d %H:%M", &parts)
-        return String(decoding: text.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
-    }
+    private static var date: String { calendarText(unix: time(nil), format: "%F %R") }
 
     private var tiles: String {
         let p = { (fraction: Double) in Format.duration(microseconds: result.percentiles.microseconds(at: fraction)) }
