@@ -1,7 +1,8 @@
-// Marks on files, and files that get their names when they are whole. Every caller has a way on without them.
+// Marks on files, files that get their names when they are whole, and the removal of trees.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -51,4 +52,16 @@ int trm_file_rename_new(const char *from, const char *to) {
     }
     if (errno == EEXIST || access(to, F_OK) == 0) return -EEXIST;  // not a site: a backup's file
     return rename(from, to) == 0 ? 0 : -errno;  // not a site: a backup's file
+}
+
+static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *place) {
+    (void)status, (void)kind, (void)place;
+    return remove(path) == 0 || errno == ENOENT ? 0 : errno;
+}
+
+int trm_tree_remove(const char *path) {
+    int result = nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
+    if (result >= 0) return -result;
+    // The walk also ends with ENOENT if an entry vanishes, so only the root can say that all is gone.
+    return errno == ENOENT ? -remove_entry(path, NULL, 0, NULL) : -errno;
 }

@@ -99,6 +99,9 @@ int trm_file_name(int descriptor, const char *path);
 /// Renames a file to a name which does not exist yet. Returns 0 or -errno.
 int trm_file_rename_new(const char *from, const char *to);
 
+/// Removes a file, or a directory with all that is in it. It follows no link. Returns 0, also for an absent path, or -errno.
+int trm_tree_remove(const char *path);
+
 TRM_ASSUME_NONNULL_END
 
 #endif

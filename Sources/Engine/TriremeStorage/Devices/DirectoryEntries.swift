@@ -66,34 +66,10 @@ package enum DirectoryEntries {
     }
     /// Removes a file, or a directory with all that is in it. It follows no link.
     package static func removeTree(_ path: String) throws(StorageError) {
-        guard unlink(path) != 0, errno != ENOENT else { return }
-        guard errno == EISDIR else { throw failed(path, "cannot be removed") }
-        guard empty(folder: open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) else {
-            throw failed(path, "cannot be emptied")
-        }
-        try remove(path)
-    }
-    /// It goes by the names' bytes, which need not be UTF-8. It closes the folder, and leaves the reason of a failure in `errno`.
-    private static func empty(folder: Int32) -> Bool {
-        guard folder >= 0 else { return errno == ENOENT }
-        guard let directory = fdopendir(folder) else {
-            close(folder)
-            return false
-        }
-        var failure: Int32 = 0
-        while failure == 0, let entry = readdir(directory) {
-            let name = UnsafeRawPointer(entry).advanced(by: MemoryLayout<dirent>.offset(of: \.d_name) ?? 0)
-                .assumingMemoryBound(to: CChar.self)
-            guard strcmp(name, ".") != 0, strcmp(name, "..") != 0, unlinkat(folder, name, 0) != 0, errno != ENOENT
-            else { continue }
-            let isGone =
-                errno == EISDIR && empty(folder: openat(folder, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC))
-                && unlinkat(folder, name, AT_REMOVEDIR) == 0
-            if !isGone { failure = errno }
-        }
-        closedir(directory)
-        errno = failure
-        return failure == 0
+        let result: Int32 = trm_tree_remove(path)
+        guard result != 0 else { return }
+        errno = -result
+        throw failed(path, "cannot be removed")
     }
     static func sync(_ path: String) throws(StorageError) {
         let result = trm_directory_sync(path)
