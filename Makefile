@@ -75,7 +75,7 @@ explore: simulator
 	$(BINARY) explore --replicas 3 --quorums 2,2,3 --candidacies 2 --losses 1 --batches 1 --states 5000000
 	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 1 --crashes 0 --batches 1 --ordering fast
 	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 2 --crashes 0 --batches 1 --ordering mixed --states 5000000
-	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 2 --crashes 0 --batches 1 --ordering due --states 5000000
+	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 2 --crashes 0 --batches 1 --ordering fast --states 5000000
 	$(BINARY) explore --replicas 2 --quorums 2,1,2 --candidacies 2 --crashes 1 --batches 1 --ordering rotating --states 5000000
 	$(BINARY) explore --replicas 2 --quorums 2,1,2 --candidacies 1 --replacements 1 --snapshots 1 --batches 1 --states 5000000
 	$(BINARY) explore --replicas 2 --quorums 2,2,2 --candidacies 1 --freezes 1 --batches 1 --states 5000000

@@ -7,7 +7,6 @@ import os
 import re
 import shutil
 import signal
-import socket
 import statistics
 import sys
 import time
@@ -19,7 +18,6 @@ from switched import DEEP_QUEUE_BYTES, Cluster, Family, Load, Switch, TCPFlows, 
 
 # A datagram's kind is the sixth byte after the UDP header.
 KIND = "meta l4proto udp @th,104,8"
-LEVEL_BEFORE_LONE_BATCHES = 17
 
 
 @dataclasses.dataclass
@@ -189,30 +187,25 @@ class Conditions:
 
     def lone_loss(self, what: str, kind: int, short_kind: int) -> Row:
         """Two voters, so that every loss matters. A fifth of the commands lose the message, so the 90th percentile is their median,
-        and the 40th is that of the others. A cluster without lone batches takes every second command, so that both meet the same noise."""
-        with Switch(2, self.link) as switch, Switch(2, self.link) as other:
-            connections, command = [], set_command(b"key", 8)
-            for place, cluster in ((switch, self.cluster(switch, 2)), (other, self.cluster(other, 2, level=LEVEL_BEFORE_LONE_BATCHES))):
-                sequencer = cluster.status(0)["sequencer"]
-                origin = sequencer if what == "vote" else 1 - sequencer
-                connections.append((cluster.connect(origin), place, origin if what == "batch" else 1 - origin))
+        and the 40th is that of the others. """
+        with Switch(2, self.link) as switch:
+            cluster, command = self.cluster(switch, 2), set_command(b"key", 8)
+            sequencer = cluster.status(0)["sequencer"]
+            origin = sequencer if what == "vote" else 1 - sequencer
+            connection, sender = cluster.connect(origin), origin if what == "batch" else 1 - origin
 
-            def microseconds(connection: socket.socket) -> float:
+            def microseconds() -> float:
                 time.sleep(0.001)
                 start = time.perf_counter()
                 connection.sendall(command)
                 connection.recv(100)
                 return 1e6 * (time.perf_counter() - start)
 
-            def deciles(count: int) -> list[list[float]]:
-                pairs = [[microseconds(connection) for connection, _, _ in connections] for _ in range(count)]
-                return [statistics.quantiles(times, n=10) for times in zip(*pairs)]
-
-            deciles(500)
-            for _, place, sender in connections:
-                place.drop(*(f'iifname "p{sender}" {message} numgen inc mod 5 == 0' for message in (f"{multicast_match()} {KIND} {kind}", f"{KIND} {short_kind}")))
-            own, older = (f"{found[8] - found[3]:.0f} µs more than {found[3]:.0f}" for found in deciles(1500))
-            return Row(f"a lone command's {what} is lost", None, remark=f"{own}; at cluster version {LEVEL_BEFORE_LONE_BATCHES}, {older}")
+            for _ in range(500):
+                microseconds()
+            switch.drop(*(f'iifname "p{sender}" {message} numgen inc mod 5 == 0' for message in (f"{multicast_match()} {KIND} {kind}", f"{KIND} {short_kind}")))
+            found = statistics.quantiles([microseconds() for _ in range(1500)], n=10)
+            return Row(f"a lone command's {what} is lost", None, remark=f"{found[8] - found[3]:.0f} µs more than {found[3]:.0f}")
 
 
 ROWS: dict[str, Callable[[Conditions], Iterable[Row]]] = {

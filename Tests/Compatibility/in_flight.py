@@ -159,7 +159,7 @@ class Recording:
         # A replica executes this write after all that it had taken before the kill. So the outcomes are final when outcomes.py reads them.
         checks += [(["SET", f"{tag}probe", "written"], b"+OK\r\n") for tag in TAGS]
         write_questions(self.folder, checks, self.has_shards, HOSTS_OF_SHARDS)
-        (self.folder / "outcomes").write_text(json.dumps({"groups": self.groups, "heldLevel": self.level}))
+        (self.folder / "outcomes").write_text(json.dumps({"groups": self.groups}))
         (self.folder / "facts").write_text("".join(f"{fact}\n" for fact in self.facts))
         (self.folder / "notes").write_text("".join(f"{note}\n" for note in self.notes))
 
@@ -358,7 +358,7 @@ def main() -> None:
     parser.add_argument("release")
     parser.add_argument("--kinds", nargs="+", choices=KINDS, default=list(KINDS))
     parser.add_argument("--program", type=Path, default=cluster.PROGRAM, help="the binary of the release; by default today's")
-    parser.add_argument("--level", type=int, default=newest_level - 1, help="the cluster version to hold; by default the one before today's")
+    parser.add_argument("--level", type=int, default=newest_level, help="the cluster version to hold; by default today's")
     options = parser.parse_args()
     cluster.PROGRAM = options.program
     assert [resp.range_of(tag) // 8192 for tag in (*TAGS, MOVED)] == [0, 1, 0]

@@ -5,7 +5,6 @@
 
 The file `outcomes` in DIRECTORY is JSON:
     groups      Each has `reads`, and in `allowed` every list of replies that they may get together. With `owner`, that shard must have the keys.
-    heldLevel   The cluster version that the setting `level` has held, or null.
 """
 import json
 import subprocess
@@ -74,12 +73,6 @@ def outcome_of(group: dict[str, Any], shards: list[list[resp.Connection]]) -> in
     return int(group["allowed"].index(list(replies)))
 
 
-def check_level(program: str, replica: Path, held: int, is_held: bool) -> None:
-    level = counter(program, replica, "level")
-    if is_held and level != held or not is_held and level <= held:
-        raise Unsettled(f"{replica} runs cluster version {level}, and {held if is_held else f'more than {held}'} is needed")
-
-
 def main() -> None:
     program, directory = sys.argv[1], Path(sys.argv[2])
     expected = json.loads((directory / "outcomes").read_text())
@@ -93,10 +86,6 @@ def main() -> None:
     if seen.exists() and json.loads(seen.read_text()) != found:
         sys.exit(f"  the outcomes were {seen.read_text()} before the restart, and are {found} now")
     seen.write_text(json.dumps(found))
-    if expected["heldLevel"]:
-        is_held = "level" in json.loads((directory / "cluster.json").read_text())
-        for replica, *_ in nodes:
-            eventually(lambda: check_level(program, directory / replica, expected["heldLevel"], is_held))
 
 
 if __name__ == "__main__":

@@ -23,7 +23,7 @@ extension Cluster {
             node.gate.removeFirst()
             let parts = first.message.parts(from: node.core)
             for part in 0..<parts {
-                let body = Packet.bytes(level: node.level) {
+                let body = Packet.bytes {
                     first.message.encode(part: part, of: parts, from: node.core, to: first.destination, into: &$0)
                 }
                 let text =
@@ -49,7 +49,7 @@ extension Cluster {
     }
 
     private func send(_ message: FreeMessage, from node: Node, _ destination: Destination) {
-        let body = Packet.bytes(level: node.level) { message.encode(from: node.core, to: destination, into: &$0) }
+        let body = Packet.bytes { message.encode(from: node.core, to: destination, into: &$0) }
         let text =
             switch message {
             case .propose(let p):
@@ -64,10 +64,10 @@ extension Cluster {
             case .readmitAnswer(let question): answer(question, from: node, destination)
             case .recall, .memory, .clock, .measurements, .memberRequest, .transits, .turnOrder: "\(message.kind)"
             }
-        guard message.kind == .recall || message.kind == .memory else {
+        guard [.recall, .memory, .clock, .measurements].contains(message.kind) else {
             return send(message.kind, from: node.id, destination, body, text)
         }
-        // The exchange of a start goes on beside what a transcript tells.
+        // The exchanges of a start, of clocks and of measurements go on beside what a transcript tells.
         for to in targets(destination, node.id) {
             send(Packet(kind: message.kind, from: node.id, to: to, body: body, text: text))
         }

@@ -27,7 +27,7 @@ final class Cluster {
 
     init(
         _ n: Int, q1: Int? = nil, q2: Int? = nil, qf: Int? = nil, seed: UInt64 = 1, historySlots: Int = 1_024,
-        forgetful: Set<Int> = [], orderings: [Ordering] = [.classic], announced: Int = 0, offers: Versions = .first,
+        forgetful: Set<Int> = [], orderings: [Ordering] = [.classic], announced: Int = 0, offers: Versions = .base,
         spares: Int = 0, timing: Timing = Timing()
     ) {
         members = n + spares
@@ -71,11 +71,11 @@ final class Cluster {
         if node.core.readmission.step == .recorded { step(node, .readmitted) }
         if node.core.isStatusDue {
             let status = node.core.takeStatus()
-            let body = Packet.bytes(level: node.level) { status.encode(into: &$0, members: quorums.members) }
+            let body = Packet.bytes { status.encode(into: &$0, members: quorums.members) }
             send(.status, from: node.id, .all, body, status.text(members))
         } else if let sequencer = node.core.waitsForStatus {
             let status = node.core.takeStatus(isForAll: false)
-            let body = Packet.bytes(level: node.level) { status.encode(into: &$0, members: quorums.members) }
+            let body = Packet.bytes { status.encode(into: &$0, members: quorums.members) }
             send(.status, from: node.id, .one(sequencer), body, status.text(members))
         }
         guard let fatal = node.core.fatal else { return }

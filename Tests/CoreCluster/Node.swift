@@ -50,8 +50,6 @@ final class Node {
     }
 
     var generation: Generation { core.generation }
-    /// The cluster version in which it writes its messages.
-    var level: UInt8 { core.versions.level }
     var isDurable: Bool { durable == log.count }
 
     func crash() {
@@ -75,10 +73,8 @@ final class Node {
         pending = []
         executing = []
         executedSlot = 0
-        if let snapshot {
-            core.recover(snapshotSlot: snapshot.slot, cut: snapshot.cut)
-            executedSlot = snapshot.slot
-        }
+        core.recover(snapshotSlot: snapshot?.slot ?? 0, cut: snapshot?.cut ?? .ofBaseLevel)
+        executedSlot = snapshot?.slot ?? 0
         for record in log {
             switch record {
             case .batch(let batch):
@@ -120,6 +116,15 @@ final class Node {
             if case .batch(let batch) = $0 { return BatchName(batch) == name }
             return false
         }
+    }
+}
+
+extension Cut {
+    /// An empty order that has the base level already, so that a test's first cut gets slot 1.
+    static var ofBaseLevel: Cut {
+        var cut = Cut()
+        cut.versions = .base
+        return cut
     }
 }
 

@@ -6,9 +6,9 @@ source "$(dirname "$0")/lib.sh"
 DIR=$WORK/cluster
 mkdir -p "$DIR"
 LOG=', "log": {"segmentMebibytes": 4, "segments": 12}'
-file first "$LOG"', "level": 1'
+file first "$LOG"
 cp "$DIR/first.json" "$DIR/cluster.json"
-file low "$LOG"', "level": 1, "batchBytes": 4096, "windowBatches": 1, "sealAfterMicroseconds": 0, "catchUpPercent": 1, "ordering": "fast",
+file low "$LOG"',  "batchBytes": 4096, "windowBatches": 1, "sealAfterMicroseconds": 0, "catchUpPercent": 1, "ordering": "fast",
  "dissemination": "unicast"'
 # From here on the log is longer.
 LOG=', "log": {"segmentMebibytes": 4, "segments": 16}'
@@ -39,7 +39,6 @@ for settings in low high back; do
         load "$i" 3000
     done
     eventually 60 stay_equal || die "the states differ with the settings $settings: $("$TRIREME" status "$DIR" | grep -E 'executedSlot|isStranded|isForgetful')"
-    [ $settings != low ] || [ "$(status_row level | xargs)" = "1 1 1" ] || die "the level has risen, though the files hold it back"
     say "settings $settings: at one replica, then at all: they agree at slot $(status_row executedSlot | awk '{ print $1 }')"
 done
 
@@ -66,6 +65,4 @@ refused "durability memory over a log" "memory"
 start 1 back
 eventually 30 takes_writes 1 || die "it does not start any more with its own settings"
 eventually 60 stay_equal || die "the states differ after the refused starts"
-NEWEST=$(awk '/newestLevel: UInt8 =/ { print $NF }' "$ROOT/Sources/Core/TriremeCore/Versions.swift")
-[ "$(status_row level | xargs)" = "$NEWEST $NEWEST $NEWEST" ] || die "the level has not risen, though no file holds it back any more"
 say "refused with a reason, the data untouched: clusterID, log.segmentMebibytes, quorums, members, durability"

@@ -63,7 +63,6 @@ def an_upgrade_works_under_loss() -> None:
             load = Load(cluster, [(host + 1) % 3], depth=2)
             await_writes(load, 1)
             assert cluster.total("droppedKind") == 0
-            assert cluster.status(host)["level"] >= 16 or cluster.total("receiptsSent") == 0
             cluster.stop(host, signal.SIGTERM)
             # The step of docs/operating/upgrade.md for a cluster without a key and users. The older replicas have read their file already.
             file.write_text(json.dumps(json.loads(file.read_text()) | TRUSTED_NETWORK))

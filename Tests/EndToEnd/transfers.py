@@ -1,4 +1,4 @@
-"""For directory.sh and upgrade-shards.sh: transfers between accounts in all shards, at whichever node answers. Their sum stays 0."""
+"""Transfers between accounts in all shards, at whichever node answers. Their sum stays 0."""
 
 import json
 import random

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Three replicas of an older program are replaced one by one by today's, under load: one of them goes back and comes again, one was away for
 # a while. No acknowledged write may be missing, and the throughput may not stay below 80 % of what it was for longer than a second.
-# Sessions and large values work throughout. If the older program lacks them, they are refused until all members have them.
+# Sessions and large values work throughout.
 #   Tests/EndToEnd/upgrade.sh [PROGRAM|COMMIT]: the older program, or the commit to build it from. By default, the last release
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
@@ -16,7 +16,6 @@ file cluster "$LOG"
 STEP=', "encryption": "off", "access": "open"'
 file upgraded "$LOG$STEP"
 
-# The first release does not tell whether it is ready: it answers a write.
 ready() { takes_writes "$1"; }
 replace() { # replace REPLICA PROGRAM FILE [SECONDS that it is away]
     EVENTS+="; after $(elapsed) s replica $1 was stopped"
@@ -34,11 +33,6 @@ cli() { timeout 20 redis-cli -p $((BASE_PORT + $1)) "${@:2}" 2>&1 || true; }
 set_large() { head -c "$2" /dev/zero | tr '\0' x | cli "$1" -x set large; } # set_large REPLICA BYTES
 # shellcheck disable=SC2053 # The second argument is a pattern.
 expect() { [[ $3 == $2 ]] || die "$1 was answered with \"$3\" instead of \"$2\""; } # expect WHAT PATTERN REPLY
-refuses_sessions() { # refuses_sessions REPLICA
-    expect "SESSION.OPEN at replica $1" "ERR not executed: *cluster version 9*" "$(cli "$1" session.open 60000)"
-    expect "a large SET at replica $1" "ERR not executed: *cluster version 9*" "$(set_large "$1" 200000)"
-    expect "EXISTS of the refused value" 0 "$(cli 2 exists large)"
-}
 # Replica 2 is upgraded last, so it shows that an older program understands what today's has written.
 shares_sessions() { # shares_sessions REPLICA
     local session
@@ -51,7 +45,7 @@ shares_sessions() { # shares_sessions REPLICA
 keeps_to_older_version() { # keeps_to_older_version REPLICA...
     for i in "$@"; do
         [ "$(counter "$i" level)" = "$BASE" ] || die "replica $i runs cluster version $(counter "$i" level), while a member offers only $BASE"
-        if [ "$BASE" -lt 9 ]; then refuses_sessions "$i"; else shares_sessions "$i"; fi
+        shares_sessions "$i"
     done
 }
 ask() {
@@ -61,9 +55,7 @@ ask() {
 
 for i in 0 1 2; do TRIREME=$OLDER start "$i" cluster --format; done
 for i in 0 1 2; do eventually 60 ready "$i" || die "the older cluster does not serve"; done
-# The first release tells of no level.
 BASE=$(level)
-BASE=${BASE:-1}
 # An operator installs the new command first, and makes a backup before the upgrade.
 (cd "$WORK" && says 'has the state at slot' "$TRIREME" backup older.backup --data "$DIR/0")
 file held "$LOG$STEP, \"level\": $BASE"

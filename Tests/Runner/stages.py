@@ -145,8 +145,7 @@ LONG: list[Stage] = [
 ]
 
 SOAK: list[Stage] = [
-    soak("older-upgrades", "Tests/EndToEnd/upgrade.sh 91547c5; Tests/EndToEnd/upgrade.sh 44b896a4; Tests/EndToEnd/switch.sh upgrade 44b896a4", "build"),
-    soak("upgrade-shards", "Tests/EndToEnd/upgrade-shards.sh; Tests/EndToEnd/upgrade-directory.sh", "build"),
+    soak("upgrade-shards", "Tests/EndToEnd/upgrade-directory.sh", "build"),
     soak("long-forms", f"TRIREME_IO=threads {SUITES} --filter ClusterFault; TRIREME_HUNT=1 TRIREME_CORE_SEEDS=5000 {SUITES} "
          "--filter 'TriremeCoreTests.*Random|StateTests|FaultTests|AnnouncedModelTests|TransactionHistoryTests|crashPointsAtFullSize'", "build-suites"),
     soak("many-seeds", f"make simulate; {SIMULATE} --registers --seeds 2000; {SIMULATE} --byzantine --seeds 100000", "build"),

@@ -206,7 +206,7 @@ import TriremeTerminal
             ("its own interface", { $0.members[0].bindAddress = "::" }),
             ("[fd00::2]:7500", { $0.members[1].adminAddress = "fd00::2:7401" }),
             ("no other machine reaches", { $0.members[0].bindAddress = "::1" }),
-            ("mtu is 1000", { $0.mtu = 1_000 }), ("take level out", { $0.level = 19 }),
+            ("mtu is 1000", { $0.mtu = 1_000 }),
         ]
         for (words, change) in faults {
             var wrong = usual

@@ -36,8 +36,16 @@ import TriremeCore
         }
         return status
     }
-    private func bytes(_ status: StatusMessage, founders: Int, level: UInt8) -> [UInt8] {
-        Packet.bytes(level: level) { status.encode(into: &$0, members: founders) }
+    private func bytes(_ status: StatusMessage, founders: Int) -> [UInt8] {
+        Packet.bytes { status.encode(into: &$0, members: founders) }
+    }
+
+    private func fields(_ status: StatusMessage) -> [String] {
+        let lanes = (0..<status.width).map {
+            "\(status.received[$0]) \(status.received[$0].digest) \(status.durable[$0]) \(status.durable[$0].digest) \(status.released[$0]) \(status.echoes[$0])"
+        }
+        let arrays = ["received", "durable", "released", "echoes", "marks"]
+        return lanes + Mirror(reflecting: status).children.filter { !arrays.contains($0.label!) }.map { "\($0)" }
     }
 
     @Test(arguments: [8, 24, 64] as [UInt64]) func everyFieldComesBack(bits: UInt64) throws {
@@ -45,10 +53,10 @@ import TriremeCore
         for _ in 0..<300 {
             let width = 5 + Int(random.below(11))
             let (founders, sent) = (1 + Int(random.below(UInt64(width))), status(width: width, bits: bits, &random))
-            let (long, short) = (bytes(sent, founders: founders, level: 19), bytes(sent, founders: founders, level: 20))
+            let short = bytes(sent, founders: founders)
             let back = try #require(short.withUnsafeBytes { StatusMessage.decode($0, members: founders) })
-            #expect(bytes(back, founders: founders, level: 19) == long)
-            #expect(bits == 64 ? short.count <= long.count : short.count < long.count)
+            #expect(fields(back) == fields(sent))
+            #expect(short.count < StatusMessage.byteCount(members: width) || bits == 64)
         }
     }
 
@@ -62,13 +70,15 @@ import TriremeCore
                 .max - 1, StatusNumber(Generation(rawValue: .max - 1), .max)
             )
         }
+        let sent = bytes(status, founders: Limits.members)
+        #expect(sent.count <= Limits.controlBodyBytes)
         #expect(
-            bytes(status, founders: Limits.members, level: 20) == bytes(status, founders: Limits.members, level: 19))
+            sent.withUnsafeBytes { StatusMessage.decode($0, members: Limits.members) }.map(fields) == fields(status))
     }
 
     @Test func garbageNeverTraps() {
         var random = CoreRandom(seed: 1)
-        let whole = bytes(status(width: 15, bits: 16, &random), founders: 15, level: 20)
+        let whole = bytes(status(width: 15, bits: 16, &random), founders: 15)
         // The fields behind the marks are optional.
         for count in 0..<whole.count - 17 {
             #expect(whole[..<count].withUnsafeBytes { StatusMessage.decode($0, members: 15) } == nil)

@@ -62,7 +62,7 @@ extension CoreRandom {
 
 @Suite struct RoleCodecTests {
     private func bytes(_ fill: (inout WireWriter) -> Void) -> [UInt8] {
-        Packet.bytes(level: Versions.newestLevel, fill)
+        Packet.bytes(fill)
     }
     private func entry(_ bytes: [UInt8], founders: Int) -> Entry? {
         bytes.withUnsafeBytes {
@@ -319,18 +319,14 @@ extension CoreRandom {
 
     // MARK: Before the first change
 
-    /// The layouts of cluster version 11, field by field.
+    /// The layouts of release 0.9.0, field by field.
     @Test func aClusterWhoseRolesNeverChangedWritesWhatItDidBefore() {
-        func expect(level: UInt8, _ write: (inout WireWriter) -> Void, as fields: (inout WireWriter) -> Void) {
-            let written = Packet.bytes(level: level) {
-                write(&$0)
-                #expect($0.level == level)
-            }
-            #expect(written == Packet.bytes(fields))
+        func expect(_ write: (inout WireWriter) -> Void, as fields: (inout WireWriter) -> Void) {
+            #expect(Packet.bytes(write) == Packet.bytes(fields))
         }
         func zeros(_ count: Int, _ w: inout WireWriter) { for _ in 0..<count { w.put(UInt8(0)) } }
         let position = batch(2, 4).position
-        expect(level: 1) {
+        expect {
             $0.put(cut(batch(2, 4), timestamp: 77), members: 3)
         } as: {
             $0.put(UInt8(1))
@@ -340,7 +336,7 @@ extension CoreRandom {
         }
         var members = Membership(epoch: 2)
         members.seats[2] = Seat(since: g2, address: 9)
-        expect(level: 4) {
+        expect {
             $0.put(Entry(members), members: 3)
         } as: {
             for byte: UInt8 in [3, 2, 0, 0, 0, 3, 0] { $0.put(byte) }
@@ -350,7 +346,7 @@ extension CoreRandom {
         }
         var (status, memory) = (StatusMessage(), Memory())
         (status.width, status.durable[2], memory.durable[2], memory.starts[2]) = (3, position, position, g2)
-        expect(level: 11) {
+        expect {
             status.encode(into: &$0, members: 3)
         } as: {
             zeros(21 + 2 * 10, &$0)
@@ -361,7 +357,7 @@ extension CoreRandom {
             $0.put(UInt16(1))
             zeros(13, &$0)
         }
-        expect(level: 11) {
+        expect {
             memory.encode(into: &$0, members: 3)
         } as: {
             zeros(21 + 2 * 10, &$0)
@@ -371,13 +367,13 @@ extension CoreRandom {
             zeros(1 + 2 * 8, &$0)
             $0.put(g2.rawValue)
         }
-        expect(level: 11) {
+        expect {
             Measurements().encode(into: &$0, members: 3)
         } as: {
             zeros(2 + 3 * 4, &$0)
         }
 
-        let founder = Single { $0(.item(.versions(twelfth))) }
+        let founder = Single()
         let sent = bytes { founder.core.writeStatus(isForAll: true, into: &$0) }
         #expect(sent.count == bytes { status.encode(into: &$0, members: 3) }.count)
     }

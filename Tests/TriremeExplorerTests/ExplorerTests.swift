@@ -52,7 +52,7 @@ func quorums(_ members: Int, _ phase1: Int, _ classic: Int) throws -> Quorums {
     }
 
     /// Due times, and turns with a second ballot at any moment.
-    @Test(arguments: [(Bounds.Rounds.due, 2, 1), (.rotating, 1, 2)]) func theNewerRoundsHold(
+    @Test(arguments: [(Bounds.Rounds.fast, 2, 1), (.rotating, 1, 2)]) func theNewerRoundsHold(
         _ rounds: Bounds.Rounds, _ q2: Int, _ candidacies: Int
     ) throws {
         let bounds = try Bounds(

@@ -17,7 +17,7 @@ import TriremeExplorer
                 replacements: 1,
                 snapshots: 2, freezes: 1, evictions: 1))
     }
-    @Test(arguments: [Bounds.Rounds.due, .rotating]) func soDoDueTimesAndTurns(_ rounds: Bounds.Rounds) throws {
+    @Test(arguments: [Bounds.Rounds.fast, .rotating]) func soDoDueTimesAndTurns(_ rounds: Bounds.Rounds) throws {
         try compare(Bounds(quorums: quorums(3, 2, 2), candidacies: 3, crashes: 1, batches: 4, rounds: rounds))
     }
     private func compare(_ bounds: Bounds) throws {

@@ -155,7 +155,7 @@ private final class Story {
     @Test func aSequencerThatKnowsOfTheNextEpochProposesNoMembers() throws {
         let story = Story(
             try Bounds(
-                quorums: quorums(5, 3, 3), candidacies: 15, crashes: 0, batches: 4, rounds: .due, losses: 3,
+                quorums: quorums(5, 3, 3), candidacies: 15, crashes: 0, batches: 4, rounds: .fast, losses: 3,
                 replacements: 3, snapshots: 3, freezes: 2, isGathered: true, isLate: true, hasChanges: true))
         try story.take(
             """

@@ -64,7 +64,6 @@ private final class FuzzedMember {
         framing = Framing(
             origin: DatagramOrigin(cluster: DatagramCluster(low: 1, high: 2), group: 0, me: ReplicaID(id)), members: 3,
             addresses: addresses, plan: FragmentPlan(mtuBytes: 4_000, segmentationOffload: false))
-        framing.level = Versions.receiptLevel
         memory.initializeMemory(as: UInt8.self, repeating: 0, count: Limits.batchBytesMaximum)
         free.push(ProvidedBuffer(number: 0, address: memory))
     }

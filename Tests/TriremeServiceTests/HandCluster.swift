@@ -52,7 +52,6 @@ final class HandCluster: @unchecked Sendable {
             state: { RespNodeState(isReady: true, epoch: 1, hosts: [0, 1, 2]) })
         (settings.access, settings.cluster) = (access, try file.ofShard(0).clusterID)
         harness = RespHarness(settings, eventLoop: eventLoop)
-        harness.sink.takesEnvelopes = true
         client = try harness.connect()
     }
 

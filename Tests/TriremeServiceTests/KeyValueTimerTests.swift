@@ -60,8 +60,8 @@ import TriremeKeyValue
         #expect(new.reply.count == 10 && new.timers == [100_000, 100_000, 100_000])
     }
 
-    @Test(arguments: [(3, false, true), (3, true, true), (4, false, true), (4, true, false)])
-    func theFrontEndTicksUntilTimersFire(version: Int, takesEnvelopes: Bool, ticks: Bool) {
+    @Test(arguments: [(3, true), (4, false)])
+    func theFrontEndTicksUntilTimersFire(version: Int, ticks: Bool) {
         let harness = RespHarness()
         func ticksInAMinute() -> Int {
             (0..<60).reduce(0) { count, _ in
@@ -69,18 +69,11 @@ import TriremeKeyValue
                 return count + harness.sink.execute()
             }
         }
-        (harness.sink.version, harness.sink.takesEnvelopes) = (version, takesEnvelopes)
+        harness.sink.version = version
         harness.loop.startClock()
         #expect(ticksInAMinute() > 0)
         #expect((ticksInAMinute() > 0) == ticks)
-        (harness.sink.version, harness.sink.takesEnvelopes) = (4, true)
+        harness.sink.version = 4
         #expect(ticksInAMinute() == (ticks ? 1 : 0))
-    }
-
-    @Test func aSpanNeedsNoTickFromClusterVersion9On() throws {
-        let harness = RespHarness()
-        harness.sink.takesEnvelopes = true
-        try harness.connect().send("SETEX k 5 v\r\n")
-        #expect(harness.sink.pending.map { $0.bytes[0] } == [KeyValueOperation.setUntil.rawValue])
     }
 }

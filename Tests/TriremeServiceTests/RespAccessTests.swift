@@ -66,7 +66,6 @@ struct RespAccessTests {
 
     @Test func transactionsAndSessionsGiveNoMore() throws {
         let harness = access.harness()
-        harness.sink.takesEnvelopes = true
         let writer = try client("write", at: harness)
         for command in ["FLUSHALL", "AUTH administer secret", "HELLO 2 AUTH administer secret"] {
             #expect(try writer.ask("MULTI\r\nSET a 1\r\n\(command)\r\nEXEC\r\n").contains("-EXECABORT"))

@@ -11,7 +11,6 @@ import TriremeRuntime
 final class HandSink: RespClient, RespClientProvider, @unchecked Sendable {
     var commandBytesMaximum = 4_096
     let queryBytesMaximum = 4_096
-    var takesEnvelopes = false
     var room = Int.max
     var isStopped = false
     var diskIsFull = false
@@ -21,7 +20,6 @@ final class HandSink: RespClient, RespClientProvider, @unchecked Sendable {
     private(set) var pending: [(tag: UInt64, bytes: [UInt8], mode: ReadMode?)] = []
     /// Of all commands that had one. Nothing judges them here.
     private(set) var envelopes: [Envelope] = []
-    var readsMayUseLog = true
     private var store: KeyValueStore
     private var finished: [(tag: UInt64, reply: [UInt8], failure: CommandOutcome?)] = []
     private var onOutcomes: () -> Void = {}
@@ -50,13 +48,12 @@ final class HandSink: RespClient, RespClientProvider, @unchecked Sendable {
         if isStopped { return .ended }
         if diskIsFull { return .diskFull }
         precondition(command.count <= commandBytesMaximum, "the front end checks the limit")
-        if command.count > queryBytesMaximum, !takesEnvelopes { return .noEnvelopes }
         guard pending.count < room else { return .overloaded }
         pending.append((tag, Array(command), nil))
         return nil
     }
     func submit(_ command: UnsafeRawBufferPointer, _ envelope: Envelope, tag: UInt64) -> CommandOutcome.Refusal? {
-        let refusal = takesEnvelopes ? submit(command, tag: tag) : .noEnvelopes
+        let refusal = submit(command, tag: tag)
         if refusal == nil { envelopes.append(envelope) }
         return refusal
     }

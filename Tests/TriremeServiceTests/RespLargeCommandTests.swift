@@ -5,12 +5,10 @@ import TriremeRuntime
 
 @Suite struct RespLargeCommandTests {
     private let long = String(repeating: "x", count: 200_000)
-    private let tooEarly =
-        "-ERR not executed: a command or transaction of more than 4096 bytes needs cluster version 9; 'trireme status' shows which member holds it back\r\n"
 
     private func harness(_ configuration: RespConfiguration = RespConfiguration()) -> RespHarness {
         let sink = HandSink()
-        (sink.commandBytesMaximum, sink.takesEnvelopes) = (1 << 20, true)
+        sink.commandBytesMaximum = 1 << 20
         return RespHarness(configuration, sink)
     }
     private func send(_ text: String, to client: RespHarness.Client, pieceBytes: Int) throws {
@@ -34,15 +32,6 @@ import TriremeRuntime
         try client.send(array("EXISTS", "k", long))
         #expect(client.harness.sink.pending.map(\.mode) == [nil])
         #expect(try client.ask("EXISTS k\r\n") == ":1\r\n:1\r\n")
-    }
-
-    @Test func belowClusterVersion9TheErrorSaysSo() throws {
-        let client = try harness().connect()
-        try client.send(array("SET", "k", long))
-        client.harness.sink.fail(.refused(.noEnvelopes))
-        #expect(try client.received() == tooEarly)
-        client.harness.sink.takesEnvelopes = false
-        #expect(try client.ask(array("SET", "k", long) + "EXISTS k\r\n") == tooEarly + ":0\r\n")
     }
 
     /// The parser goes on where the last read ended, wherever that is.

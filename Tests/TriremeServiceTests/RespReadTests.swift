@@ -78,11 +78,4 @@ import TriremeRuntime
         harness.sink.fail(.refused(.unread(.noQuorum)))
         #expect(try client.received().hasPrefix("-TRYAGAIN the read was refused: this replica hears too few"))
     }
-
-    @Test func belowClusterVersion8OnlyLocalReadsGoPastTheLog() throws {
-        harness.sink.readsMayUseLog = false
-        try harness.connect().send("get a\r\n")
-        try harness.connect(id: 8).send("readmode local\r\nget a\r\n")
-        #expect(modes == [nil, .local])
-    }
 }

@@ -13,7 +13,6 @@ import TriremeRuntime
         var configuration = RespConfiguration()
         configuration.keepsTime = false
         harness = RespHarness(configuration)
-        harness.sink.takesEnvelopes = true
         client = try harness.connect()
     }
 
@@ -65,7 +64,6 @@ import TriremeRuntime
             (run, .refused(.ruledOut(.sessionEnded)), "-NOSESSION"),
             (run, .refused(.ruledOut(.numberRetired)), "-ERR the number is below"),
             (run, .unknown(.faulty(.dropped)), "-REPLYDROPPED"), (run, .unknown(.unresolved), "-UNKNOWN"),
-            (run, .refused(.noEnvelopes), "-ERR not executed: sessions need"),
             ("SESSION.OPEN 10", .refused(.ruledOut(.tooManySessions)), "-ERR the cluster has as many"),
             ("SESSION.CLOSE \(Self.id)", .refused(.ruledOut(.sessionEnded)), "+OK"),
         ]
@@ -74,7 +72,5 @@ import TriremeRuntime
             sink.fail(outcome)
             #expect(try client.received().hasPrefix(reply), "\(command): \(outcome)")
         }
-        sink.takesEnvelopes = false
-        #expect(try client.ask("SESSION.OPEN 10\r\n").hasPrefix("-ERR not executed: sessions need"))
     }
 }

@@ -68,7 +68,7 @@ import TriremeRuntime
 
     @Test func aConnectionWatchesNoMoreKeysThanTheStoreKeeps() throws {
         let sink = HandSink()
-        (sink.commandBytesMaximum, sink.takesEnvelopes) = (1 << 20, true)
+        sink.commandBytesMaximum = 1 << 20
         let client = try RespHarness(.init(), sink).connect()
         let keys = Array(repeating: "k", count: KeyValueWatches.keysMaximum)
         #expect(

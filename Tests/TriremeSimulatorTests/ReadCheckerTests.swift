@@ -113,7 +113,7 @@ import TriremeSimulator
         #expect(finding.contains("goes back"))
     }
 
-    @Test func anEmptyBatchIsSentTooEarly() {
+    @Test func aBatchIsSentTooEarly() {
         let names = BatchNames(referee: referee)
         let generation = Generation(epoch: 1, counter: 1)
         names.started(replica, generation: generation)
@@ -122,9 +122,9 @@ import TriremeSimulator
             stride: 0,
             digest: 1)
         names.sent(batch, UnsafeRawBufferPointer(start: nil, count: 0), from: replica)
-        names.checkEmptyBatches(level: 8)
+        names.checkBatches(level: 20)
         #expect(finding == "none")
-        names.checkEmptyBatches(level: 7)
-        #expect(finding.contains("at cluster version 7"))
+        names.checkBatches(level: 19)
+        #expect(finding.contains("at cluster version 19"))
     }
 }

@@ -198,7 +198,7 @@ struct DiskStateTests {
         let changes: [(String, (inout Configuration) -> Void)] = [
             ("durability is \"memory\"", { $0.durability = .memory }),
             ("execution is \"fused\"", { $0.execution = .fused }),
-            ("level is 19", { $0.level = 19 }), ("without witnesses", { $0.members[2].role = .witness }),
+            ("without witnesses", { $0.members[2].role = .witness }),
         ]
         for (text, change) in changes {
             let cluster = TestCluster()

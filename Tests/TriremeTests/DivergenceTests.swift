@@ -265,17 +265,6 @@ private final class Cell: StateMachine, Sendable {
         try await eventually { cluster.replicas[2]!.failure?.contains("digest is 0 after") == true }
     }
 
-    /// An earlier program must be able to read the snapshot.
-    @Test func belowItsLevelASnapshotCarriesNoDigest() async throws {
-        let cluster = TestCluster(members: 1)
-        cluster.configuration.level = 6
-        try await cluster.start(0, format: true, Sum())
-        _ = try await add(9, at: cluster.replicas[0]!)
-        try await cluster.replicas[0]!.backup(to: cluster.directory + "/b")
-        let header = try Data(contentsOf: URL(filePath: cluster.directory + "/b"))
-        #expect(header[453] == 6 && header[456..<465].allSatisfy { $0 == 0 })
-    }
-
     @Test(arguments: [Configuration.Execution.fused, .split]) func eventsInAnotherOrderRaiseTheAlarm(
         execution: Configuration.Execution
     ) async throws {

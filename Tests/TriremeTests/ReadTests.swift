@@ -151,16 +151,6 @@ private func number(_ reply: [UInt8]) -> UInt64 { reply.withUnsafeBytes { $0.loa
         #expect(try await Replica.verifyBackup(at: file).digest == 2)
     }
 
-    @Test func aReadThatNeedsTheTimeNamesTheClusterVersionThatIsMissing() async throws {
-        let cluster = TestCluster()
-        cluster.configuration.level = 7
-        let replicas = try await start(cluster)
-        _ = try await replicas[0].submit([7])
-        #expect(number(try await replicas[1].read([7])) == 1)
-        try await Task.sleep(for: .milliseconds(100))
-        #expect(await error { try await replicas[1].read([254]) }?.code == .unsupportedVersion)
-    }
-
     @Test func wrongReadsAreRefusedWithTheirCause() async throws {
         let cluster = TestCluster(members: 1, durability: .memory)
         let replica = try await start(cluster)[0]

@@ -198,13 +198,4 @@ private func word(_ reply: [UInt8], _ number: Int = 0) -> UInt64 {
         #expect(await submit(SessionID(cluster: id.cluster, number: id.number + 1), 0, oldest: 0) == .sessionEnded)
         #expect(word(try await replica.submit([255, 0])) == 2)
     }
-
-    @Test(arguments: [4, 8]) func anOlderClusterVersionRefusesThemAndTakesPlainCommands(level: Int) async throws {
-        cluster.configuration.level = level
-        let replica = try await start()[0]
-        #expect(await code { try await replica.openSession() } == .unsupportedVersion)
-        #expect(await code { try await replica.submit([0, 0], deadline: .after(.seconds(9))) } == .unsupportedVersion)
-        #expect(await code { try await replica.submit([UInt8](repeating: 0, count: 20_000)) } == .commandTooLarge)
-        #expect(word(try await replica.submit([0, 0])) == 1)
-    }
 }

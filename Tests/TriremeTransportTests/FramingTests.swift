@@ -7,7 +7,7 @@ import TriremeTransport
 private final class Link {
     enum Result: Equatable {
         case control(DatagramKind, body: [UInt8])
-        case batch(BatchDescriptor, payload: [UInt8], sentAt: UInt64 = 0)
+        case batch(BatchDescriptor, payload: [UInt8])
         case incomplete
         case unknownSender(membership: [UInt8]?)
         case refused(Refusal, claims: Int?)
@@ -42,13 +42,12 @@ private final class Link {
     }
 
     /// Splits each send as the kernel does.
-    func datagrams(_ batch: TestBatch, sentAt: UInt64? = nil) -> [[UInt8]] {
+    func datagrams(_ batch: TestBatch) -> [[UInt8]] {
         let plan = sender.plan
         let header = UnsafeMutableRawPointer.allocate(
             byteCount: Limits.headerBytes + plan.fragmentsPerSend * WireFormat.fragmentHeaderBytes, alignment: 64)
         defer { header.deallocate() }
         sender.write(batch.descriptor, to: header)
-        if let sentAt { sender.stamp(header, sentAt: sentAt) }
         var datagrams: [[UInt8]] = []
         var offset = 0
         while offset < Limits.headerBytes + batch.payload.count {
@@ -84,7 +83,7 @@ private final class Link {
         func result(_ batch: Framing.Batch, _ frame: UnsafeRawPointer) -> Result {
             #expect(batch.from == ReplicaID(1))
             let payload = UnsafeRawBufferPointer(start: frame, count: batch.frameBytes)[Limits.headerBytes...]
-            return .batch(batch.descriptor, payload: Array(payload), sentAt: batch.sentAt)
+            return .batch(batch.descriptor, payload: Array(payload))
         }
         switch message {
         case .control(let kind, let from, let body):
@@ -106,8 +105,24 @@ private final class Link {
     @Test func aControlMessageHasTheBytesOfTheWireFormatAndTheCurrentLevel() {
         let link = Link()
         #expect(link.datagram(.propose, [9, 8, 7]) == HeaderTests.control([9, 8, 7], .propose))
-        link.sender.level = 2
-        #expect(link.datagram(.status, [])[4] == 2)
+        #expect(link.datagram(.status, [])[4] == Versions.baseLevel)
+    }
+
+    @Test func aHeaderKeepsABatchsDueTime() {
+        let origin = DatagramOrigin(cluster: DatagramCluster(low: 1, high: 2), group: 0, me: ReplicaID(0))
+        let now: UInt64 = 1_800_000_000_000_000
+        var batch = BatchDescriptor(
+            lane: ReplicaID(0), generation: Generation(epoch: 0, counter: 1), sequence: 1, payloadBytes: 61_312,
+            payloadChecksum: 0, count: 61_312, stride: 1, digest: 0)
+        batch.due = BatchDue(time: now + 6_144, sealedAt: now)
+        withUnsafeTemporaryAllocation(byteCount: Limits.headerBytes, alignment: 8) { bytes in
+            let frame = UnsafeRawBufferPointer(bytes)
+            BatchHeader.write(to: bytes.baseAddress!, batch, from: origin)
+            let read = BatchHeader.read(frame.bytes)
+            #expect(
+                read == batch && read.due.time(near: now) == now + 6_144 && read.due.leadField == batch.due.leadField)
+        }
+        #expect(MemoryLayout<BatchDescriptor>.stride == 48)
     }
 
     @Test func paddingIsPartOfTheBody() {
@@ -122,11 +137,11 @@ private final class Link {
         for offload in [false, true] {
             let link = Link(mtuBytes: mtuBytes, offload: offload)
             let batch = TestBatch(lane: 2, sequence: 5, bytes: payloadBytes)
-            let datagrams = link.datagrams(batch, sentAt: 99)
+            let datagrams = link.datagrams(batch)
             #expect(datagrams.allSatisfy { $0.count + WireFormat.ipBytes <= mtuBytes })
             let results = datagrams.reversed().flatMap { link.receive($0) }
             #expect(results.dropLast().allSatisfy { $0 == .incomplete })
-            #expect(results.last == .batch(batch.descriptor, payload: batch.payload, sentAt: 99))
+            #expect(results.last == .batch(batch.descriptor, payload: batch.payload))
             #expect(link.free.count == (datagrams.count == 1 ? 1 : 0), "a whole frame needs no buffer")
         }
     }

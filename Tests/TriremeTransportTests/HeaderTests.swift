@@ -50,7 +50,7 @@ import TriremeTransport
 
     @Test func theCommonPrefixStandsWhereTheFormatSays() {
         let bytes = Self.control([9, 8, 7], .propose)
-        #expect(Array(bytes[0..<8]) == Array("TRM1".utf8) + [1, 17, 1, 1])
+        #expect(Array(bytes[0..<8]) == Array("TRM1".utf8) + [20, 17, 1, 1])
         #expect(
             Array(bytes[8..<24]) == [
                 0xEF, 0xCD, 0xAB, 0x89, 0x67, 0x45, 0x23, 0x01, 0x10, 0x32, 0x54, 0x76, 0x98, 0xBA, 0xDC, 0xFE,

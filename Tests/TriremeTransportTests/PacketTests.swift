@@ -15,8 +15,6 @@ import TriremeTransport
             #endif
             options.joinedLanes = me == 2 ? 0 : .max
         }
-        // The members that have yet to learn the cluster version send receipts too.
-        nodes[0].network.level = Versions.receiptLevel
         try #require(
             turn(nodes, tick: true) {
                 nodes[0].network.unicastMembers == 4 && nodes[0].network.probes.reach(of: ReplicaID(1)) == .multicast
@@ -36,21 +34,6 @@ import TriremeTransport
             #expect(Set(contents) == Set(batches.map(\.payload)))
             let receipts = node.network.counters.receiptsSent
             #expect(receipts > 0)
-        }
-    }
-
-    /// On loopback, a member of 0.8.0 sends no receipts.
-    @Test func packetsWaitForTheClusterVersionThatTheOptionsName() throws {
-        let nodes = try Loopback.nodes(2) { options, _ in
-            (options.paces, options.mtuBytes, options.packetLevel) = (true, 1_500, Versions.loopbackReceiptLevel)
-        }
-        let batches = (1...2).map { TestBatch(lane: 0, sequence: $0, bytes: 20_000) }
-        for (index, level) in [Versions.loopbackReceiptLevel - 1, Versions.loopbackReceiptLevel].enumerated() {
-            for node in nodes { node.network.level = level }
-            nodes[0].network.multicast(batches[index].descriptor, payload: batches[index].pointer, token: UInt32(index))
-            try #require(turn(nodes, tick: true) { nodes[0].sentSeen.count > index && nodes[1].batches > index })
-            let hasReceipts = nodes[1].network.counters.receiptsSent > 0
-            #expect(hasReceipts == (index == 1))
         }
     }
 }

@@ -54,18 +54,19 @@ private struct Paths {
 
     @Test func aPathIsNarrowIfNoQuestionPassesInEitherDirection() {
         var paths = Paths()
-        func narrow(among connected: [Int] = [1, 2], allAsk: Bool = false) -> [Int] {
-            paths.sizes.findNarrow(among: MemberSet(connected), allAsk: allAsk).members
+        func narrow(among connected: [Int] = [1, 2]) -> [Int] {
+            paths.sizes.findNarrow(among: MemberSet(connected)).members
         }
         paths.carried = [1_280, 1_000]
         paths.run(milliseconds: 6_000)
+        for member in 1...2 { paths.sizes.noteQuestion(from: ReplicaID(member)) }
         #expect(narrow() == [2])
         // A member that was silent gets time to answer.
         #expect(narrow(among: [1]).isEmpty && narrow().isEmpty)
         paths.carried = [9_000, 9_000]
         paths.run(milliseconds: 6_000)
         paths.sizes.noteQuestion(from: ReplicaID(2))
-        #expect(narrow(allAsk: true) == [1])
+        #expect(narrow() == [1])
     }
 
     @Test(arguments: [(1_472, 1_450), (8_950, 8_800), (1_300, 1_280), (5_000, 4_000)])

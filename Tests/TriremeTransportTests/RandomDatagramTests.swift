@@ -29,8 +29,6 @@ import TriremeTransport
         var numbers = Numbers(state: seed)
         var parts = Workshop(buffers: 8)
         var probes = ProbeState(me: ReplicaID(0), members: 0b111, boot: 0, now: 0)
-        var pacer = Pacer()
-        var advisor = RateAdvisor(now: 0)
         var taken = (batches: 0, fragments: 0, answers: 0)
         for step in 1...20_000 as ClosedRange<UInt64> {
             let kind = UInt8([1, 1, 2, 2, 3, 4, 5, 16][Int(numbers.next() % 8)])
@@ -51,7 +49,7 @@ import TriremeTransport
                 DatagramHeader.seal(base, count: DatagramHeader.checkedBytes(of: kind, in: count))
                 switch HeaderTests.verifier.verify(base, count: count) {
                 case .refused: break
-                case .batch(let batch, let from):
+                case .batch(let batch, _):
                     taken.batches += 1
                     #expect(batch.lane.index < 3 || batch.lane.index == Limits.snapshotLane)
                     let packed = batch.commandStride * Int(batch.count)
@@ -61,12 +59,6 @@ import TriremeTransport
                     } else {
                         #expect(batch.form == .plain ? batch.stride == 0 || packed == body : packed < body)
                     }
-                    advisor.arrived(
-                        from: from, bytes: count,
-                        sentAt: BatchHeader.sentAt(UnsafeRawBufferPointer(start: base, count: count).bytes),
-                        arrivedAt: 1 << 60 + step,
-                        now: step * 1_000_000)
-                    _ = advisor.tick(now: step * 1_000_000)
                 case .fragment(let fragment, _):
                     taken.fragments += 1
                     #expect(fragment.lane.index < 3 || fragment.lane.index == Limits.snapshotLane)
@@ -78,10 +70,7 @@ import TriremeTransport
                     let body = UnsafeRawBufferPointer(start: base + 40, count: length)
                     if let probe = Probe(reading: body.bytes) { probes.received(probe, from: from, now: step) }
                     if let reply = ProbeReply(reading: body.bytes) { probes.received(reply, from: from, now: step) }
-                    guard let advice = RateAdvice(reading: body.bytes) else { break }
                     taken.answers += 1
-                    pacer.advised(advice.rates[0], by: from, now: step * 1_000_000)
-                    pacer.left(bytes: 61_440, now: step * 1_000_000)
                 }
             }
         }

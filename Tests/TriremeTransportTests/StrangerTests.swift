@@ -121,12 +121,6 @@ import TriremeTransport
         let batch = TestBatch(lane: 1, sequence: 1)
         stranger.network.multicast(batch.descriptor, payload: batch.pointer, token: 1)
         stranger.network.send(batch.descriptor, payload: batch.pointer, to: ReplicaID(0), token: 2)
-        var advice = RateAdvice()
-        advice.rates[0] = 1
-        withUnsafeTemporaryAllocation(byteCount: RateAdvice.bytes, alignment: 8) { body in
-            advice.write(to: body.baseAddress!)
-            stranger.network.multicast(.rateAdvice, UnsafeRawBufferPointer(body))
-        }
         stranger.network.multicast(.status, UnsafeRawBufferPointer(start: nil, count: 0))
         #expect(turn([mine, stranger]) { stranger.sentSeen.count == 2 })
         Self.turnFor(milliseconds: 30, [mine, stranger])
@@ -136,7 +130,6 @@ import TriremeTransport
         #expect(counters.batchDatagramsReceived == 0 && counters.controlDatagramsReceived == 0)
         #expect(counters.probesReceived == 0 && counters.probeRepliesSent == 0)
         #expect(mine.network.probes.reach(of: ReplicaID(1)) == .unknown)
-        #expect(mine.network.linkBytesPerSecond == 0)
         let told = Stranger(address: Self.local(9), member: ReplicaID(1))
         #expect(mine.network.strangers.last?.stranger == told)
         #expect(mine.network.strangers.takeNotice(now: trm_monotonic_nanoseconds()) == told)

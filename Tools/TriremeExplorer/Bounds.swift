@@ -13,21 +13,17 @@ package struct Bounds: Sendable {
         case classic, fast
         /// Replicas 0, 2 … open fast rounds, 1, 3 … classic ones: a round of either kind follows one of either.
         case mixed
-        /// Fast rounds with due times, and classic ones whose sequencer gives its slots to all acceptors in turn.
-        case due, rotating
-        /// Replicas 0, 1 and 2 open fast rounds with due times, rotating ones and classic ones, and so on.
+        /// Classic rounds whose sequencer gives its slots to all acceptors in turn.
+        case rotating
+        /// Replicas 0, 1 and 2 open fast rounds, rotating ones and classic ones, and so on.
         case all
 
-        /// Whether they need the newest level. The first three kinds stay below it, where origins propose in fast rounds.
-        var areNew: Bool { self == .due || self == .rotating || self == .all }
-        var newer: Rounds { self == .classic ? .rotating : self == .fast ? .due : .all }
         var hasBothKinds: Bool { self == .mixed || self == .all }
-        var areAllFast: Bool { self == .fast || self == .due }
 
         func ordering(_ id: ReplicaID) -> Ordering {
             switch self {
             case .classic: .classic
-            case .fast, .due: .fast
+            case .fast: .fast
             case .rotating: .rotating
             case .all: [.fast, .rotating, .classic][id.index % 3]
             case .mixed: id.rawValue % 2 == 0 ? .fast : .classic
@@ -117,8 +113,6 @@ package struct Bounds: Sendable {
     var emptyDisks: Int { budget[.loss] + budget[.freeze] }
     var epochChanges: Int { budget[.replacement] + budget[.eviction] }
     var hasEpochs: Bool { epochChanges > 0 || hasChanges }
-    /// The level in force. The first one keeps the logs short where nothing needs another.
-    var level: UInt8 { rounds.areNew ? Versions.newestLevel : emptyDisks > 0 || hasEpochs ? Versions.dueLevel - 1 : 1 }
     /// Whether a status also goes out for a new epoch or a new incarnation alone. Readmission by an epoch waits for such statuses.
     var tellsStarts: Bool { hasEpochs && (isLate || emptyDisks > 0) }
     /// The most slots that a window of the explorer holds.
@@ -154,6 +148,8 @@ package struct Bounds: Sendable {
         var configuration = CoreConfiguration(
             quorums: quorums, me: id, timing: Self.timing, entryHistorySlots: Limits.votingWindowSlots,
             ordering: rounds.ordering(id) == .fast ? .fast : .classic, announced: announced)
+        // Each log begins with a note of the base level, so no slot is spent on raising it.
+        configuration.offers = .first
         configuration.gathersVotes = isGathered
         configuration.reservedLanes = members
         configuration.listed = file?.listed ?? ListedMembers()

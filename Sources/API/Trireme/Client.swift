@@ -83,7 +83,7 @@ public struct Client: ~Copyable, @unchecked Sendable {
     /// Submits one command that lies in memory of one's own: see ``submit(_:tag:)-(RawSpan,_)``.
     public mutating func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) throws(TriremeError) {
         try check(command.count)
-        if let refusal = base.submit(command, tag: tag) { throw error(refusal, bytes: command.count) }
+        if let refusal = base.submit(command, tag: tag) { throw TriremeError(refusal) }
     }
 
     /// Submits commands of one length that lie one after another, such as those of one datagram.
@@ -109,11 +109,8 @@ public struct Client: ~Copyable, @unchecked Sendable {
     ) throws(TriremeError) -> Int {
         try check(commands.count, each: length)
         let (taken, refusal) = base.submit(commands, each: length, tag: tag)
-        if let refusal { throw error(refusal, bytes: length) }
+        if let refusal { throw TriremeError(refusal) }
         return taken
-    }
-    private func error(_ refusal: CommandOutcome.Refusal, bytes: Int) -> TriremeError {
-        refusal == .noEnvelopes ? .needsPieces(bytes: bytes, batchedBytes: largest) : TriremeError(refusal)
     }
 
     func check(_ bytes: Int, each length: Int) throws(TriremeError) {

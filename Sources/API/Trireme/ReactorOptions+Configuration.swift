@@ -62,7 +62,7 @@ extension ReactorOptions {
                 "compression is \"\(configuration.compression.rawValue)\", and this program was built without the trait Compression: add it to the dependency on trireme in Package.swift, as traits: [\"Compression\"]"
             )
         }
-        if let level = configuration.level { core.offers.level = UInt8(level) }
+        if let level = configuration.storedLevel ?? configuration.level { core.offers.level = UInt8(level) }
         if let version = configuration.offeredVersion { core.offers.machine = min(core.knows.machine, version) }
         if own.role == .witness { core.becomeWitness() }
         let window = configuration.ownWindowBatches
@@ -130,7 +130,6 @@ extension ReactorOptions {
             // Loopback with the MTU of a real network gets that network's packets, so tests and benchmarks can run what users run.
             if !link.isLoopback || min(link.mtuBytes, configuration.mtu ?? .max) < Limits.batchBytesMaximum {
                 network.paces = true
-                if link.isLoopback { network.packetLevel = Versions.loopbackReceiptLevel }
                 engine.spanHosts(followsPath: configuration.windowBatches == nil)
             }
         }

@@ -189,25 +189,11 @@ extension ReplicaHost {
             let member = request.member(in: report).map { ReplicaID($0) }
             throw reactor.hasUnresolvedChange(of: member) ? Self.unknown(member) : error
         }
-        guard let change = plan.change else {
+        guard plan.change != nil else {
             // A replacement is repeated while members are down, and the new machine checks its place itself.
             if case .seat = request { return plan }
             try report.checkKnowsMembers()
             return plan
-        }
-        guard report.members[report.me].isAcceptor || report.versions.level >= Versions.learnerLevel else {
-            throw TriremeError(
-                .invalidArgument,
-                "this replica is a learner, which passes no change on below cluster version \(Versions.learnerLevel): ask a voter or witness (\(MemberChangePlan.list(report.shape.acceptors)))"
-            )
-        }
-        let needed = if case .seat = change { Versions.membershipLevel } else { Versions.shapeLevel }
-        guard report.versions.level >= needed else {
-            throw TriremeError(
-                .unavailable,
-                "the cluster version (level) is \(report.versions.level), and this change is possible from version \(needed) on: it rises once "
-                    + "every member is up with a release that knows it, and no level in a \(.clusterFile) holds it back"
-            )
         }
         return plan
     }

@@ -168,7 +168,7 @@ public final class Replica: Sendable {
     /// - Throws: ``TriremeError`` `overloaded` (with `.fail`, or when a class finds no client left), `commandTooLarge`,
     ///   `unattainableDurability`, `diskFull`, `damagedLog`, `unavailable`, `stopped`; `notSubmitted` when the task was cancelled or the time was
     ///   up before the replica took the command; or `outcomeUnknown` when either happened later, and when the replica ended, or found that
-    ///   it can execute nothing more, with the command in flight. With an `id` or a `deadline` also `unsupportedVersion`, `expired`,
+    ///   it can execute nothing more, with the command in flight. With an `id` or a `deadline` also `expired`,
     ///   `sessionEnded`, `replyDropped`, `numberRetired`, `wrongCluster` or `invalidArgument`.
     @inlinable public nonisolated(nonsending) func submit(
         _ command: [UInt8], id: CommandID? = nil, deadline: Deadline? = nil, durability: ReplyDurability = .quorum,
@@ -217,7 +217,7 @@ public final class Replica: Sendable {
     ///   - idle: the session expires when nothing of it is ordered for so long, by the agreed time: 10 ms to 30 days. Make it longer than the
     ///     outages that its commands shall outlast.
     ///   - keepsAlive: whether the session sends a keep-alive three times within that, as long as the object exists.
-    /// - Throws: `tooManySessions`; `unsupportedVersion` while a member runs an older release; or as
+    /// - Throws: `tooManySessions`;  or as
     ///   ``submit(_:id:deadline:durability:whenFull:timeout:)``.
     public func openSession(
         idle: Duration = Session.defaultIdle, keepsAlive: Bool = false, timeout: Duration? = nil
@@ -260,7 +260,7 @@ public final class Replica: Sendable {
     ///   - timeout: how long to wait for the answer; `nil`: until the replica answers or refuses.
     /// - Throws: ``TriremeError`` `unavailable` when the replica cannot confirm that its state is fresh enough, or the time is up; the message
     ///   says why. `invalidArgument` when the state machine answers no reads, or the position is not decided. `wrongCluster` for another
-    ///   cluster's position. `commandTooLarge`, `damagedLog`, `unsupportedVersion`, `stopped`; `notSubmitted` when the task was cancelled.
+    ///   cluster's position. `commandTooLarge`, `damagedLog`, `stopped`; `notSubmitted` when the task was cancelled.
     @inlinable public nonisolated(nonsending) func read(
         _ query: [UInt8], _ strength: ReadStrength = .linearizable, timeout: Duration? = nil
     ) async throws(TriremeError) -> [UInt8] {

@@ -14,9 +14,7 @@ extension TriremeError {
             case .stalled(let reason): .undecided(reason)
             case .unread(let reason): .unread[reason]!
             case .unknownPosition: .unknownPosition
-            case .clusterVersion: .readNeedsVersion
             case .unreadable: .unreadable
-            case .noEnvelopes: .noEnvelopes
             case .ruledOut(let fault): TriremeError(fault)
             case .byService, .locked, .moved: TriremeError(ServiceRefusal(refusal) ?? .unfit)
             }
@@ -95,10 +93,6 @@ extension TriremeError {
         .invalidArgument,
         "the read's position is later than anything that this cluster has decided: use a position from one of its replies, or .linearizable"
     )
-    static let readNeedsVersion = TriremeError(
-        .unsupportedVersion,
-        "the read needs the present time, and that needs cluster version \(Versions.emptyBatchLevel): run this release on every member, or submit "
-            + "the query as a command")
     private static let unread: [Standstill: TriremeError] = Dictionary(
         uniqueKeysWithValues: Standstill.allCases.map {
             let sentence = $0.sentence.worded(.swift)

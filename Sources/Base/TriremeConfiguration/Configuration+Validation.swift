@@ -111,7 +111,12 @@ extension Configuration {
         if let busyPollMicroseconds { try Self.check("busyPollMicroseconds", busyPollMicroseconds, 0...10_000) }
         if let mtu { try Self.check("mtu", mtu, Self.mtuAllowed) }
         try Self.check("catchUpPercent", catchUpPercent, 1...100)
-        if let level { try Self.check("level", level, 1...Int(Versions.newestLevel)) }
+        if let level, level < Versions.baseLevel {
+            throw Self.invalid(
+                "level is \(level), and this release needs cluster version \(Versions.baseLevel): take level out, and the version rises when a quorum is up"
+            )
+        }
+        if let level { try Self.check("level", level, Int(Versions.baseLevel)...Int(Versions.newestLevel)) }
         try Self.check("sealAfterMicroseconds", sealAfterMicroseconds, Self.sealAfterMicrosecondsAllowed)
         try checkRangesCanFollow()
         if let pollMicroseconds { try Self.check("pollMicroseconds", pollMicroseconds, Self.pollMicrosecondsAllowed) }
@@ -260,10 +265,6 @@ extension Configuration {
             throw Self.invalid(
                 "group.address is \(group.address), and member \(first.id) is at \(first.address); a cluster uses either IPv4 or IPv6: take a group such as 239.77.1.1"
             )
-        }
-        if let level, level < Versions.wideAddressLevel {
-            throw Self.invalid(
-                "level is \(level), and members with IPv6 addresses need \(Versions.wideAddressLevel): take level out")
         }
         if let mtu { try Self.check("with IPv6, mtu", mtu, 1_280...Self.mtuAllowed.upperBound) }
     }

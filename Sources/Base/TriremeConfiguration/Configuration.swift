@@ -363,6 +363,8 @@ public struct Configuration: Sendable, Equatable {
     public var skipsLostCommands: Bool = false
     /// The newest version of the state machine that this replica offers, where it holds a newer one back.
     package var offeredVersion: UInt16?
+    /// For tests: the order stays at this cluster version, so the replica stores what an older release did.
+    package var storedLevel: Int?
 
     /// Describes a cluster, with defaults for all other settings. It checks nothing: ``validate()`` does, and so does a replica's start.
     public init(

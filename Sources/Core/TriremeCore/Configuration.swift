@@ -97,7 +97,7 @@ public struct CoreConfiguration: Sendable {
     public var isCopied: Bool = false
     /// What this program speaks and executes, and what of it the others are told: less, where the operator holds it back (PROTOCOL §10).
     public var knows = Versions(level: Versions.newestLevel, machine: 1)
-    public var offers = Versions.first
+    public var offers = Versions.base
     public var listed: ListedMembers = ListedMembers()
     /// Whether this replica runs without a state machine.
     public private(set) var isWitness: Bool = false

@@ -6,8 +6,7 @@ public enum DatagramKind: UInt8, Sendable, CaseIterable {
     case fragment = 2
     case probe = 3
     case probeReply = 4
-    /// The rates that a receiver advises the senders, where its link is full.
-    case rateAdvice = 5
+    // Release 0.9.0 knows a kind 5, so that number stays unused.
     /// Whether so long a datagram arrives, and the answer.
     case pathQuestion = 6
     case pathAnswer = 7

@@ -34,7 +34,7 @@ extension ReplicaCore {
         guard able != membership.acceptors else { return false }
         // The others readmit one such member, even if they are no quorum without it.
         let lost = membership.acceptors.subtracting(able)
-        if lost.count == 1, configuration.offers.level >= Versions.readmissionLevel,
+        if lost.count == 1,
             !lost.contains(where: { membership.quorums.isAnyQuorum(alone: $0) })
         {
             return false

@@ -46,7 +46,7 @@ extension ReplicaCore {
     mutating func reviewRest() {
         let isQuiet =
             isSteady && sequencer != nil && !isStranded && election.pendingSince == nil && durable == appended
-            && executor.slot == learner.commitIndex && versions.level >= Versions.compressionLevel
+            && executor.slot == learner.commitIndex
         rest.review(
             isQuiet: isQuiet, progress: appended &+ learner.commitIndex, others: membership.others, timeouts: timeouts,
             now: now)

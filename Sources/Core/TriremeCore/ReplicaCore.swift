@@ -161,7 +161,6 @@ public struct ReplicaCore: ~Copyable {
             rest.noteWork()
             statusDue(in: 0)
         case .wantsVotes:
-            guard versions.level >= Versions.loneLevel else { return }
             // The echoes bring the votes that have gone elsewhere.
             if !routes.wantsVotes(now: now) { noteOccasional(.wantsEchoes) }
             routes.wantVotes(now: now)
@@ -344,7 +343,7 @@ public struct ReplicaCore: ~Copyable {
             clock.take(reading, from: from, roundTripNanoseconds: timeouts.roundTrip(to: from))
             election.calmUntil = 0
             if reading.lacking.contains(me) { tellClock(to: .one(from), into: &effects) }
-        case .batch, .fragment, .probe, .probeReply, .rateAdvice, .pathQuestion, .pathAnswer, .repair, .snapshotRequest,
+        case .batch, .fragment, .probe, .probeReply, .pathQuestion, .pathAnswer, .repair, .snapshotRequest,
             .snapshotOffer, .snapshotPull, .digests, .introduction, .greeting, .feedPull, .feedPiece, .receipt,
             .slowLinks, .loneBatch, .catchUpPull, .catchUpPace, .founding:
             break
@@ -353,30 +352,19 @@ public struct ReplicaCore: ~Copyable {
 
     /// Gives ``clock`` what it needs, and sends its reading when that is due.
     mutating func reviewClock(into effects: inout Effects) {
-        let isInForce = versions.level >= Versions.clockLevel
-        var (partners, hasOlder) = (MemberSet(), false)
+        var partners = MemberSet()
         // A learner's clock has no say, not even at that learner, or one that is behind could stop the time of a single voter.
-        for member in membership.otherAcceptors where peers[member.index].heardAt > 0 {
-            if !isInForce, peers[member.index].status.knows.level < Versions.clockLevel {
-                hasOlder = true
-            } else if isPresent(member) {
-                partners.insert(member)
-            }
+        for member in membership.otherAcceptors where peers[member.index].heardAt > 0 && isPresent(member) {
+            partners.insert(member)
         }
-        let exchanges = isInForce || configuration.offers.level >= Versions.clockLevel
-        // A low level alone is no reason to stamp without readings: this replica's log may be behind.
-        let own = MemberSet(bits: membership.isAcceptor || hasOlder ? 1 << me.rawValue : 0)
+        let own = MemberSet(bits: membership.isAcceptor ? 1 << me.rawValue : 0)
         let heard = partners.union(own)
         let needsNobody = heard.count == 1 && membership.quorums.isPhase1(heard) && membership.quorums.isClassic(heard)
         clock.review(
             orderTime: executor.cut.timestamp, members: membership.otherAcceptors.union(own),
-            partners: exchanges ? partners : nil,
-            mayStampAlone: hasOlder || needsNobody)
+            partners: partners, mayStampAlone: needsNobody)
         guard recalling.isProven, !membership.isAlone, clock.takeTurnToTell() else { return }
-        guard !isInForce else { return tellClock(to: .all, into: &effects) }
-        for member in partners {
-            tellClock(to: .one(member), into: &effects)
-        }
+        tellClock(to: .all, into: &effects)
     }
     func tellClock(to destination: Destination, into effects: inout Effects) {
         guard recalling.isProven, timing.readingNanoseconds > 0 else { return }

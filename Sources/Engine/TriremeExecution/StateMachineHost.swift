@@ -401,10 +401,10 @@ package final class StateMachineHost: Application {
                 level >= Versions.historyLevel, level < Versions.historyLevel
             )
         }
-        if (level >= Versions.streamLevel) != (envelopes.level >= Versions.streamLevel) {
+        if (level >= Versions.slowKeyLevel) != (envelopes.level >= Versions.slowKeyLevel) {
             drain()
-            for follower in state.followers { follower.terms.ordersTables = level < Versions.streamLevel }
-            textKeys.limitsKeys = level >= Versions.streamLevel
+            for follower in state.followers { follower.terms.ordersTables = level < Versions.slowKeyLevel }
+            textKeys.limitsKeys = level >= Versions.slowKeyLevel
         }
         envelopes.level = level
         if level >= Versions.feedFileLevel { feeds.useFiles() }

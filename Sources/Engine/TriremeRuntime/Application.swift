@@ -284,9 +284,7 @@ public protocol Gateway: AnyObject {
     /// taken. Told at every turn while it lasts, and with nil once when it is over.
     func tell(standstill: Standstill?)
     /// Told at every turn, before the first poll.
-    func tell(_ envelopes: EnvelopeSupport, now: UInt64)
-    /// Just before that: whether the cluster version has the names of users.
-    func tell(takesUsers: Bool)
+    func tell(_ time: AgreedTime, now: UInt64)
     /// When the gateway wants to be polled again although nothing else happens; `UInt64.max` for never. Asked once a turn.
     func nextDue(now: UInt64) -> UInt64
 
@@ -325,8 +323,7 @@ extension Gateway {
     public func tell(diskIsFull: Bool) {}
     public func tell(isStoppedByDamage: Bool) {}
     public func tell(standstill: Standstill?) {}
-    public func tell(takesUsers: Bool) {}
-    public func tell(_ envelopes: EnvelopeSupport, now: UInt64) {}
+    public func tell(_ time: AgreedTime, now: UInt64) {}
     public func sealedEmptyBatch() {}
     public var readQueues: ReadQueues? { nil }
     public var agents: Agents { Agents() }

@@ -11,17 +11,12 @@ public struct Framing: ~Copyable {
     public struct Batch {
         public let descriptor: BatchDescriptor
         public let from: ReplicaID
-        /// The sender's clock, in nanoseconds since 1970; 0 if it was not stamped.
-        public let sentAt: UInt64
         public let tag: PacketTag?
         public var frameBytes: Int { Limits.headerBytes + Int(descriptor.payloadBytes) }
 
         fileprivate init(_ descriptor: BatchDescriptor, from: ReplicaID, header: RawSpan) {
             (self.descriptor, self.from) = (descriptor, from)
-            let word = BatchHeader.sentAt(header)
-            (sentAt, tag) =
-                header.byte(4) < Versions.receiptLevel
-                ? (word, nil) : (0, PacketTag(word: UInt32(truncatingIfNeeded: word)))
+            tag = header.byte(4) < BatchHeader.tagLevel ? nil : PacketTag(word: header.word32(72))
         }
     }
 
@@ -63,11 +58,6 @@ public struct Framing: ~Copyable {
             origin: origin, members: members, batchBytes: Limits.batchBytesMaximum, addresses: addresses)
     }
 
-    /// The cluster version of the headers that are written from now on.
-    public var level: UInt8 {
-        get { origin.level }
-        set { origin.level = newValue }
-    }
     /// See ``Network/history``.
     public var history: UInt64? {
         get { verifier.history }
@@ -112,9 +102,6 @@ public struct Framing: ~Copyable {
     public func write(_ batch: BatchDescriptor, to header: UnsafeMutableRawPointer) {
         BatchHeader.write(to: header, batch, from: origin)
     }
-
-    /// Adds ``Batch/sentAt`` to a header. A separate step, since a batch may wait for the pacer after it was written.
-    public func stamp(_ header: UnsafeMutableRawPointer, sentAt: UInt64) { BatchHeader.stamp(header, sentAt: sentAt) }
 
     /// Describes the next send of a batch as a gather list: the whole frame, or a run of fragments that splits into
     /// datagrams at multiples of ``FragmentPlan/segmentBytes``.

@@ -20,8 +20,6 @@ public protocol Network: ~Copyable {
     mutating func provide(buffer: UInt32, at address: UnsafeMutableRawPointer)
     /// Takes an empty buffer back, for a batch that has come as a control message.
     mutating func takeBuffer() -> UInt32?
-    /// The level in which datagrams leave from now on: a program that does not know it refuses them (PROTOCOL §10).
-    var level: UInt8 { get set }
     /// The history that datagrams name, and have to name (PROTOCOL §9, founding). While it is `nil`, those of every history arrive.
     var history: UInt64? { get set }
     /// While ``history`` is `nil`: the history that the last control message has named.
@@ -31,8 +29,6 @@ public protocol Network: ~Copyable {
     /// Whether a batch that is sealed now would wait here: a link is full. The engine then lets it grow instead, and does not
     /// announce what others would miss, and ask for, before it was sent.
     var isBackedUp: Bool { get }
-    /// By how much longer than usual what is missing may still be on its way, since a link is full: in nanoseconds.
-    var patienceNanoseconds: UInt64 { get }
     /// What the fullest link on the way was found to carry, in bytes a second; 0 while none is full.
     var linkBytesPerSecond: UInt64 { get }
     /// Members that are sent copies of their own, since multicast does not reach them: one bit each.
@@ -71,7 +67,6 @@ public protocol Network: ~Copyable {
 
 extension Network where Self: ~Copyable {
     public var isBackedUp: Bool { false }
-    public var patienceNanoseconds: UInt64 { 0 }
     public var linkBytesPerSecond: UInt64 { 0 }
     public var unicastMembers: UInt16 { 0 }
     public mutating func flush() {}
@@ -92,7 +87,7 @@ extension Network where Self: ~Copyable {
         var body = InlineArray<160, UInt64>(repeating: 0)
         withUnsafeMutableBytes(of: &body) { memory in
             assert(memory.count == Limits.controlBodyBytes)
-            var writer = WireWriter(memory, level: level)
+            var writer = WireWriter(memory)
             fill(&writer)
             send(kind, writer.bytes, to: member)
         }

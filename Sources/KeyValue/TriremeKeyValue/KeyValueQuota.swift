@@ -5,8 +5,6 @@ import Trireme
 package struct KeyValueQuota: Equatable, Sendable {
     /// Only this version's snapshots have room for it.
     package static var firstVersion: Int { 4 }
-    /// Members order a limit only from this cluster version on ◆. A version 6 of the store would also claim version 5, the steps of shards.
-    package static var firstLevel: UInt8 { 13 }
     package static var members: Int { 16 }
     static var bytesInSnapshots: Int { 8 * members }
 

@@ -9,8 +9,6 @@ package protocol RespClient: AnyObject {
     func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal?
     func submit(_ command: UnsafeRawBufferPointer, _ envelope: Envelope, tag: UInt64) -> CommandOutcome.Refusal?
     func read(_ query: UnsafeRawBufferPointer, mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal?
-    /// Whether cluster version 9 is known to be in force: timers fire, and commands may be larger than a batch.
-    var takesEnvelopes: Bool { get }
     /// `body` must not submit.
     func collect(_ body: (UInt64, CommandOutcome) -> Void)
 }
@@ -23,9 +21,6 @@ package protocol RespClientProvider: Sendable {
     var queryBytesMaximum: Int { get }
     /// How many members hold a command that is answered: at least, as any decision implies, and at most, if that is waited for.
     var copies: ClosedRange<Int> { get }
-
-    /// Whether the cluster version lets a read fall back on the log. Until it does, linearizable reads are sent as commands.
-    var readsMayUseLog: Bool { get }
 
     /// A client for the calling thread.
     ///
@@ -60,8 +55,6 @@ package struct ReplicaClients: RespClientProvider {
         presentCopies = copies
     }
 
-    package var readsMayUseLog: Bool { gateway.reads.mayUseLog }
-
     package func makeClient(copies: Int, onOutcomes: @escaping @Sendable () -> Void) -> any RespClient {
         // More commands than some dozen connections with long pipelines have in flight; a few where copies are waited for.
         let (capacity, replyBytes) = copies == 0 ? (65_536, replyBytes) : (64, 64 << 10)
@@ -81,8 +74,6 @@ package struct ReplicaClients: RespClientProvider {
         }
         deinit { client.leave() }
 
-        var takesEnvelopes: Bool { port.takesEnvelopes }
-
         func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal? {
             client.submit(command, tag: tag)
         }
@@ -96,7 +87,6 @@ package struct ReplicaClients: RespClientProvider {
     }
     /// The replica had no port left, or there is no replica.
     final class Portless: RespClient {
-        var takesEnvelopes: Bool { false }
         func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal? { .ended }
         func submit(_ command: UnsafeRawBufferPointer, _ envelope: Envelope, tag: UInt64) -> CommandOutcome.Refusal? {
             .ended

@@ -71,8 +71,6 @@ extension RespConnection {
     /// For a command that the replica has not taken.
     func reply(_ refusal: CommandOutcome.Refusal) {
         switch refusal {
-        case .noEnvelopes where sessions.current != nil: reply(RespError.noSessions)
-        case .noEnvelopes: reply(RespError.noLargeCommands(limitBytes: loop.queryBytesMaximum))
         case .diskFull: reply(RespError.diskFull)
         case .damaged: reply(RespError.damaged)
         case .stalled(let reason): reply(RespError.standstill(reason ?? .undecided))
@@ -196,7 +194,6 @@ extension RespConnection {
     ) -> Bool {
         guard let milliseconds = time.milliseconds else { return refuse(RespError.notAnInteger) }
         guard milliseconds > 0, milliseconds < RespTime.latest else { return refuse(RespError.invalidTime(name)) }
-        guard time.isAbsolute || loop.isOnTime else { return false }
         begin(
             operation, time.isAbsolute ? options.union(.absolute) : options,
             count: operation == .getUntil ? 2 : last == nil ? 3 : 4)
@@ -274,7 +271,6 @@ extension RespConnection {
         guard !overflow, milliseconds < RespTime.latest else {
             return refuse(RespError.invalidTime(found.spec.name))
         }
-        guard options.contains(.absolute) || loop.isOnTime else { return false }
         begin(.expire, options, count: 2)
         loop.encoder.add(argument(1))
         loop.encoder.add(amount: milliseconds)

@@ -28,7 +28,6 @@ extension RespConnection {
         guard let time = parseInteger(argument(first + 1)), time < RespTime.latest / 1_000,
             time > -RespTime.latest / 1_000
         else { return refuse(RespError.notAnInteger) }
-        guard loop.isOnTime else { return false }
         begin(.extend, options, count: 3)
         loop.encoder.add(argument(3))
         loop.encoder.add(argument(first))

@@ -460,7 +460,7 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
         let isWide = loop.hasShards && !loop.encoder.operation.hasOneKey
         let way =
             isWide && loop.encoder.operation.readsAllKeys && route.hasLogged
-            ? .later : route.way(isRead: isRead, mayUseLog: isRead && loop.readsMayUseLog)
+            ? .later : route.way(isRead: isRead)
         waiting.hasCommandsBefore = way == .later
         let refusal: CommandOutcome.Refusal? =
             switch way {
@@ -530,7 +530,7 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
                 output.writeBytes(bytes)
             }
         } else {
-            RespError.write(outcome, batchBytes: loop.queryBytesMaximum, to: &output)
+            RespError.write(outcome, to: &output)
             if case .unknown(.ended) = outcome { ending.stopTakingCommands() }
         }
         if isWatching { endWatchedExec(number, replyAt: start) }

@@ -74,14 +74,13 @@ enum RespError {
         "-UNKNOWN nothing was decided here for too long: the command may have been executed or not\r\n"
 
     /// For a command that was submitted and has no reply.
-    static func write(_ outcome: CommandOutcome, batchBytes: Int, to output: inout ByteBuffer) {
+    static func write(_ outcome: CommandOutcome, to output: inout ByteBuffer) {
         switch outcome {
         case .executed: preconditionFailure("a reply was taken for an error")
         case .refused(.diskFull): output.writeStaticString(diskFull)
         case .refused(.damaged): output.writeStaticString(damaged)
         case .refused(.stalled): output.writeStaticString(undecided)
         case .refused(.unread(let reason)): output.writeString(unread(reason))
-        case .refused(.noEnvelopes): output.writeString(noLargeCommands(limitBytes: batchBytes))
         case .refused(.overloaded), .unknown(.faulty(.dropped)): output.writeStaticString(noReplyRoom)
         case .refused: output.writeStaticString(refused)
         case .unknown(.unresolved), .unknown(.faulty): output.writeStaticString(unresolved)
@@ -117,9 +116,6 @@ enum RespError {
         "-ERR transaction exceeds the limit of \(limitBytes) bytes: \(setting)\r\n"
     }
     private static let setting = "maximumCommandBytes in the cluster file sets that"
-    static func noLargeCommands(limitBytes: Int) -> String {
-        "-ERR not executed: a command or transaction of more than \(limitBytes) bytes needs cluster version 9; 'trireme status' shows which member holds it back\r\n"
-    }
     static let noReplyRoom: StaticString =
         "-REPLYDROPPED the command was executed, and its reply found no room, since a value grew while many reads of it were in flight: read it again\r\n"
     static let crowded: StaticString =

@@ -44,7 +44,6 @@ package final class RespLoop: @unchecked Sendable {
     /// Local reads have their own client, made with the first of them. In a shared one they would wait behind linearizable reads.
     @exclusivity(unchecked) private var localReads: (any RespClient)?
     @exclusivity(unchecked) private var isCountPlanned = false
-    @exclusivity(unchecked) private var hasEmptyBatches = false
     @exclusivity(unchecked) private var hasWaitingReads = false
     let provider: any RespClientProvider
     private(set) var isClosed = false
@@ -218,12 +217,6 @@ package final class RespLoop: @unchecked Sendable {
             copies: 0, onOutcomes: wakeUp.handler(on: eventLoop) { [weak self] in self?.drain() })
         localReads = new
         return new
-    }
-    var takesEnvelopes: Bool { client.takesEnvelopes }
-    /// The cluster version only rises.
-    var readsMayUseLog: Bool {
-        if !hasEmptyBatches { hasEmptyBatches = provider.readsMayUseLog }
-        return hasEmptyBatches
     }
     /// The shared counter is written once, after everything that can be read now has been.
     private func planCount() {

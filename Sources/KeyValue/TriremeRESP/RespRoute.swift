@@ -24,14 +24,13 @@ struct RespRoute {
     var fence: UInt32?
     var hasLogged: Bool { lastLogged != nil }
 
-    /// - Parameter mayUseLog: whether the replica can answer a read that needs the present time.
     @inline(__always)
-    func way(isRead: Bool, mayUseLog: Bool) -> Way {
+    func way(isRead: Bool) -> Way {
         guard fence == nil else { return .later }
         guard isRead else { return .log }
-        guard lastLogged == nil else { return loggedReads < Self.loggedReadsMaximum || !mayUseLog ? .log : .later }
+        guard lastLogged == nil else { return loggedReads < Self.loggedReadsMaximum ? .log : .later }
         if let lastRead, lastRead.isLocal != isLocal { return .later }
-        return isLocal ? .read(.local) : mayUseLog ? .read(.linearizable) : .log
+        return isLocal ? .read(.local) : .read(.linearizable)
     }
     @inline(__always)
     mutating func noteSent(_ number: UInt32, _ way: Way, isRead: Bool) {

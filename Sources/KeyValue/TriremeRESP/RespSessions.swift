@@ -35,7 +35,6 @@ struct RespSessions {
         case (.open, .executed(let reply)):
             return SessionID(reply: reply, in: cluster).map { "$\($0.description.utf8.count)\r\n\($0)\r\n" }
         case (.close, .executed), (.close, .refused(.ruledOut(.sessionEnded))): return "+OK\r\n"
-        case (_, .refused(.noEnvelopes)): return RespError.noSessions
         case (_, .refused(.ruledOut(.sessionEnded))): return RespError.sessionEnded
         case (_, .refused(.ruledOut(.numberRetired))): return RespError.numberRetired
         case (_, .refused(.ruledOut(.tooManySessions))): return RespError.tooManySessions
@@ -46,8 +45,6 @@ struct RespSessions {
 }
 
 extension RespError {
-    static let noSessions =
-        "-ERR not executed: sessions need cluster version 9; 'trireme status' shows which member holds it back\r\n"
     static let sessionEnded =
         "-NOSESSION the session is closed or has expired, so nothing more of it is executed: open a new one\r\n"
     static let numberRetired =

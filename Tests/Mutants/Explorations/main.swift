@@ -33,7 +33,7 @@ let tried = [
     Tried(sizes: (3, 2, 2, nil), bounds: (2, 0, 1), rounds: .fast),
     Tried(sizes: (2, 2, 2, nil), bounds: (2, 0, 1), rounds: .mixed),
     Tried(sizes: (2, 2, 1, nil), bounds: (1, 1, 2), rounds: .rotating),
-    Tried(sizes: (2, 2, 2, nil), bounds: (2, 0, 2), rounds: .due),
+
     // Votes for two entries in two ballots, and a third ballot.
     Tried(
         sizes: (3, 2, 2, nil), bounds: (3, 0, 2),

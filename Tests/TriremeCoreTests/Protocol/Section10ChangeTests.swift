@@ -33,14 +33,13 @@ import TriremeCore
         single.hear(2)
         #expect(single.proposedMembers() != nil)
     }
-    @Test func rolesChangeOnlyInClusterVersion12() {
-        for level in [Versions.shapeLevel - 1, Versions.shapeLevel] {
-            let single = Single { $0(.item(.versions(Versions(level: level, machine: 1)))) }
-            single.reign(promisedBy: 1)
-            single.hear(1)
-            single.ask(.add(ReplicaID(3), as: .voter, at: 9, to: .three))
-            #expect((single.proposedMembers() != nil) == (level == Versions.shapeLevel))
-        }
+    // ◆
+    @Test(arguments: [false, true]) func membersChangeOnlyOnceTheOrderHasTheBaseLevel(hasBaseLevel: Bool) {
+        let single = Single(hasBaseLevel: hasBaseLevel)
+        single.reign(promisedBy: 1)
+        single.hear(1)
+        single.ask(.add(ReplicaID(3), as: .voter, at: 9, to: .three))
+        #expect((single.proposedMembers() != nil) == hasBaseLevel)
     }
     // ◆ The voters alone would be a Q1 and a Q2 of four.
     @Test(arguments: [false, true]) func onlyAWholeLearnerThatIsCloseBehindIsPromoted(isAsked: Bool) throws {
@@ -71,10 +70,9 @@ import TriremeCore
             if round == 90 { single.ask(.assign(.voter, to: ReplicaID(3), in: shape)) }
             single.tick(milliseconds: 8)
             single.hear(1, 2)
-            single.status(from: 3, level: twelfth.level) {
+            single.status(from: 3) {
                 ($0.epoch, $0.executedSlot, $0.flags, $0.echoes[0]) = (2, 1, .observes, last)
                 $0.width = Limits.members
-                $0.knows = Versions(level: Versions.learnerLevel, machine: 1)
             }
             #expect(single.proposedMembers() == nil)
         }
@@ -148,10 +146,10 @@ import TriremeCore
     // MARK: Clusters
 
     private func cluster(founders: Int, spares: Int, ordering: Ordering = .classic, announced: Int = 0) -> Cluster {
-        let cluster = Cluster(founders, orderings: [ordering], announced: announced, offers: twelfth, spares: spares)
+        let cluster = Cluster(founders, orderings: [ordering], announced: announced, spares: spares)
         cluster.traces = false
         #expect(
-            work(cluster) { cluster.nodes[..<founders].allSatisfy { $0.core.learner.committed.versions == twelfth } })
+            work(cluster) { cluster.nodes[..<founders].allSatisfy { $0.core.sequencer != nil } })
         return cluster
     }
     /// Every member with a state seals a batch now and then, until the condition holds. False after two seconds.
@@ -185,7 +183,6 @@ import TriremeCore
         change(cluster, at: asked) { .add(id, as: role, at: 9, to: $0) }
         let members = cluster.nodes[asked].core.epochs.current
         var configuration = CoreConfiguration(quorums: cluster.quorums, me: id, entryHistorySlots: 1_024)
-        configuration.offers = twelfth
         configuration.listed = ListedMembers(epoch: members.epoch, members: shape(cluster, at: asked).members)
         if role == .witness { configuration.becomeWitness() }
         let node = Node(configuration, seed: UInt64(member))

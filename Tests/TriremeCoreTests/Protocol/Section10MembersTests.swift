@@ -4,8 +4,6 @@ import TriremeCore
 
 @testable import CoreCluster
 
-private let fourth = Versions(level: Versions.membershipLevel, machine: 1)
-
 /// The members of epoch 2, of which replica 2 begins anew.
 private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), address: IPAddress = 0) -> Entry {
     var members = Membership(epoch: 2)
@@ -17,7 +15,7 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
     // MARK: Clusters
 
     private func cluster(_ n: Int) -> Cluster {
-        let cluster = Cluster(n, offers: fourth)
+        let cluster = Cluster(n)
         cluster.traces = false
         cluster.run(milliseconds: 300)
         work(cluster)
@@ -140,7 +138,7 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
         #expect((0..<4).allSatisfy { epoch(cluster, $0) == 3 } && decides(cluster, 2))
         let node = cluster.nodes[4]
         let source = cluster.nodes[0].core.executor
-        node.log.insert(.item(.versions(fourth)), at: 0)
+        node.log.insert(.item(.versions(.base)), at: 0)
         node.durable += 1
         node.snapshot = (source.slot, source.cut)
         cluster.restart(4)
@@ -154,7 +152,7 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
 
     /// Replica 0 reigns over epoch 1, and its operator wants another machine for replica 2.
     private func sequencer() -> Single {
-        let single = Single(offers: fourth) { $0(.item(.versions(fourth))) }
+        let single = Single()
         let ballot = single.stand()
         _ = single.turn()
         single.durable()
@@ -200,7 +198,7 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
     }
     // ◆ A candidate that finds other members among the votes proposes them again, and nothing for later slots.
     @Test(arguments: [Ordering.classic, .fast]) func aCandidateDiscardsWhatLiesBehindOtherMembers(ordering: Ordering) {
-        let single = Single(ordering: ordering) { $0(.item(.versions(fourth))) }
+        let single = Single(ordering: ordering)
         let ballot = single.stand()
         _ = single.turn()
         single.durable()
@@ -216,7 +214,7 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
     }
     // ◆ It votes and promises in the new epoch only when its log holds everything before it.
     @Test func nobodyTakesPartWithoutWhatLiesBefore() {
-        let single = Single { $0(.item(.versions(fourth))) }
+        let single = Single()
         single.entries(from: 1, [cut(nil, batch(1, 1)), secondEpoch()])
         #expect(single.turn().items.contains { if case .members = $0 { true } else { false } })
         _ = single.turn()
@@ -232,7 +230,7 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
     }
     // ◆ Promises, votes and ballots count only in their epoch.
     @Test func ballotsOfAnotherEpochCountNoMore() {
-        let single = Single { $0(.item(.versions(fourth))) }
+        let single = Single()
         single.entries(from: 1, [secondEpoch()])
         _ = single.turn()
         single.execute()
@@ -250,7 +248,7 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
     // ◆ Only the very start that the entry names has promised nothing in the new epoch.
     @Test func onlyTheStartThatIsNamedBeginsAnew() {
         for (counter, begins) in [(9, true), (8, false)] as [(UInt32, Bool)] {
-            let single = Single(2, isForgetful: true) { $0(.item(.versions(fourth))) }
+            let single = Single(2, isForgetful: true)
             single.entries(from: 1, [secondEpoch(since: Generation(epoch: 1, counter: counter))])
             for member in 0...1 { single.echo(from: member) }
             _ = single.turn()
@@ -267,7 +265,7 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
     }
     // ◆ Other members than those of the next epoch have no effect.
     @Test func membersOfAnotherEpochHaveNoEffect() {
-        let single = Single { $0(.item(.versions(fourth))) }
+        let single = Single()
         var late = Membership(epoch: 3)
         late.seats[1].address = 1
         single.entries(from: 1, [Entry(late), secondEpoch(), secondEpoch(address: 5)])
@@ -278,7 +276,6 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
     @Test func theLogTellsWhoTheMembersAre() {
         let members = secondEpoch().membership(at: 4)
         let replica = Single { log in
-            log(.item(.versions(fourth)))
             for slot: UInt64 in 1...6 {
                 log(.item(.vote(slot: slot, ballot: b(3, 1), half: .classic, entry: .nothing)))
             }
@@ -295,7 +292,6 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
     // ◆ A snapshot may reach into an epoch whose members are not known here: until somebody tells, this replica only learns.
     @Test func aSnapshotOfALaterEpochWaitsForItsMembers() {
         let single = Single { log in
-            log(.item(.versions(fourth)))
             log(.snapshot(9, Cut(epoch: 2)))
         }
         single.prepare(b(5, 1))
@@ -324,7 +320,7 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
         _ = single.turn(milliseconds: 60)
         single.echo(from: 1) { $0.executedSlot = .max }
         #expect(single.turn(milliseconds: 1).proposals.count == 1)
-        let learner = Single { $0(.item(.versions(fourth))) }
+        let learner = Single()
         var last = Cut(epoch: .max)
         last.timestamp = 1
         learner.entries(from: 1, [Entry(last), Entry(Membership(epoch: 0)), Entry(Membership(epoch: .max))])
@@ -334,13 +330,12 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
 
     // MARK: Messages
 
-    @Test func otherMembersNeedTheFourthLevel() {
+    @Test func otherMembersSurviveTheWire() {
         let entry = secondEpoch(address: 0x0A00_0009)
         var bytes = [UInt8](repeating: 0, count: 200)
         bytes.withUnsafeMutableBytes {
             var writer = WireWriter($0)
             Propose(ballot: b(1, 1), slot: 1, first: 1, entry: entry).encode(into: &writer, members: 3)
-            #expect(writer.level == Versions.membershipLevel)
             #expect(Propose.decode(writer.bytes, members: 3)?.entry == entry)
             #expect(Propose.decode(writer.bytes, members: 4) == nil)
         }

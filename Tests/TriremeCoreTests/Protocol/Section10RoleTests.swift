@@ -47,12 +47,12 @@ import TriremeCore
     // ◆ Nobody could execute the version that only witnesses accept.
     @Test func witnessesRaiseNoVersionOfTheStateMachine() throws {
         let shape = try Shape.three.with(.witness, 3).with(.witness, 4).without(1).without(2)
-        let single = Single.replica(3, of: shape, offers: twelfth)
+        let single = Single.replica(3, of: shape)
         func hear(_ member: Int, machine: UInt16) {
-            single.hear(member) { $0.knows = Versions(level: Versions.shapeLevel, machine: machine) }
+            single.hear(member) { $0.knows = Versions(level: Versions.baseLevel, machine: machine) }
         }
         hear(4, machine: .max)
-        #expect(single.reign(promisedBy: 4).map(\.entry) == [Entry(twelfth)])
+        #expect(single.reign(promisedBy: 4).isEmpty)
         hear(0, machine: 3)
         #expect(single.turn().proposals.map(\.entry.versions.machine) == [3])
     }
@@ -307,7 +307,7 @@ import TriremeCore
             answer.starts[member] = g1
             single.send(
                 .readmitAnswer, from: member,
-                Packet.bytes(level: twelfth.level) { answer.encode(into: &$0, members: 3) }
+                Packet.bytes { answer.encode(into: &$0, members: 3) }
             )
         }
     }

@@ -5,11 +5,13 @@ import TriremeCore
 @testable import CoreCluster
 
 @Suite struct Section10 {
-    static let second = Versions(level: 2, machine: 1)
+    static let second = Versions(level: Versions.baseLevel, machine: 2)
+    /// What release 0.9.0 tells until it has seen the cluster version rise.
+    static let untold = Versions(level: Versions.shortLevelMaximum, machine: 1)
 
-    /// Replica 0 of three reigns, and offers level 2.
+    /// Replica 0 of three reigns, and offers version 2 of the state machine.
     func sequencer(ordering: Ordering = .classic, offers: Versions = second, isNew: Bool = false) -> Single {
-        let single = Single(ordering: ordering, offers: offers) { log in
+        let single = Single(ordering: ordering, offers: offers, hasBaseLevel: !isNew) { log in
             if !isNew { log(.snapshot(0, cut(batch(1, 1)).cut)) }
         }
         let ballot = single.stand()
@@ -23,18 +25,18 @@ import TriremeCore
         single.echo(from: member) { $0.knows = versions }
     }
     /// The others have voted for a slot: with them it is decided.
-    func decide(_ single: Single, _ slot: UInt64) {
+    func decide(_ single: Single, _ slot: UInt64, last: Versions = second) {
         let ballot = single.core.election.currentBallot
         for member in 1...2 {
             single.echo(from: member) {
-                $0.knows = Self.second
+                $0.knows = member == 1 ? Self.second : last
                 $0.votes = VoteRun(ballot: ballot, first: slot, last: slot)
             }
         }
         _ = single.turn()
     }
 
-    @Test func theLevelRisesOnceAllOfferIt() {
+    @Test func aVersionRisesOnceAllOfferIt() {
         let sequencer = sequencer()
         hear(sequencer, 1, offers: Self.second)
         #expect(sequencer.turn().proposals.isEmpty)
@@ -42,26 +44,26 @@ import TriremeCore
         #expect(sequencer.turn().proposals.map(\.entry) == [Entry(Self.second)])
         // Once is enough.
         #expect(sequencer.turn().proposals.isEmpty)
-        #expect(sequencer.core.versions == .first)
+        #expect(sequencer.core.versions == .base)
         decide(sequencer, 1)
         #expect(sequencer.core.versions == Self.second && sequencer.turn().proposals.isEmpty)
-        #expect(sequencer.core.executor.cut.versions == .first)
+        #expect(sequencer.core.executor.cut.versions == .base)
         #expect(sequencer.core.nextExecution() == .endOfSlot(1))
         #expect(sequencer.core.executor.cut.versions == Self.second)
     }
-    @Test(arguments: [1, 2]) func anOlderProgramHoldsTheLevelBack(member: Int) {
+    @Test(arguments: [1, 2]) func anOlderProgramHoldsAVersionBack(member: Int) {
         let sequencer = sequencer()
-        hear(sequencer, member, offers: .first)
+        hear(sequencer, member, offers: .base)
         hear(sequencer, 3 - member, offers: Self.second)
         #expect(sequencer.turn().proposals.isEmpty)
     }
-    @Test func theOperatorHoldsTheLevelBack() {
-        let sequencer = sequencer(offers: .first)
+    @Test func theOperatorHoldsAVersionBack() {
+        let sequencer = sequencer(offers: .base)
         for member in 1...2 { hear(sequencer, member, offers: Self.second) }
         #expect(sequencer.turn().proposals.isEmpty)
     }
     // ◆ A member that is not heard may come back with an older program.
-    @Test func aSilentMemberHoldsTheLevelBack() {
+    @Test func aSilentMemberHoldsAVersionBack() {
         let sequencer = sequencer()
         hear(sequencer, 2, offers: Self.second)
         _ = sequencer.turn(milliseconds: 51)
@@ -75,7 +77,7 @@ import TriremeCore
         hear(sequencer, 1, offers: Self.second)
         _ = sequencer.turn()
         #expect(sequencer.core.election.currentBallot.kind == .classic)
-        decide(sequencer, 1)
+        for slot: UInt64 in 1...2 { decide(sequencer, slot) }
         _ = sequencer.turn(milliseconds: 1)
         #expect(sequencer.core.versions == Self.second)
         #expect(sequencer.core.election.currentBallot.kind == (ordering == .fast ? .fast : .classic))
@@ -94,17 +96,31 @@ import TriremeCore
         _ = sequencer.turn(milliseconds: 1)
         #expect(sequencer.core.versions == Self.second && sequencer.core.election.currentBallot.kind == .fast)
     }
-    // The state machine's version is told from level 2 on, and rises like the level.
-    @Test func theStateMachineFollows() {
-        let both = Versions(level: 2, machine: 7)
-        let sequencer = sequencer(offers: both)
-        for member in 1...2 { hear(sequencer, member, offers: both) }
-        #expect(sequencer.turn().proposals.map(\.entry) == [Entry(Self.second)])
-        decide(sequencer, 1)
+
+    @Test func theLowestOfferCounts() {
+        let sequencer = sequencer(offers: Versions(level: Versions.baseLevel, machine: 7))
         for member in 1...2 {
-            sequencer.status(from: member, level: 2) { $0.knows = Versions(level: 2, machine: member == 1 ? 9 : 6) }
+            hear(sequencer, member, offers: Versions(level: Versions.baseLevel, machine: member == 1 ? 9 : 6))
         }
-        #expect(sequencer.turn().proposals.map(\.entry) == [Entry(Versions(level: 2, machine: 6))])
+        #expect(sequencer.turn().proposals.map(\.entry.versions.machine) == [6])
+    }
+    // Member 2 is dead. The state machine's version still waits for it.
+    @Test(arguments: [Ordering.classic, .fast]) func aQuorumRaisesOldDataToTheBaseLevel(ordering: Ordering) {
+        let single = Single(ordering: ordering, offers: Self.second, hasBaseLevel: false) {
+            $0(.snapshot(0, cut(batch(1, 1)).cut))
+        }
+        single.stand()
+        var proposed: [Entry] = []
+        for _ in 0..<3 {
+            single.durable()
+            hear(single, 1, offers: Self.second)
+            single.sendPromise(single.core.election.currentBallot, from: 1)
+            proposed += single.turn(milliseconds: 1).proposals.map(\.entry)
+        }
+        #expect(proposed == [Entry(.base)] && single.core.versions == .first)
+        single.durable()
+        single.hear(1, votedIn: single.core.election.currentBallot, for: 1)
+        #expect(single.core.versions == .base)
     }
 
     // ◆ A log says what is in force as long as it lives, or an older program would act on part of it.
@@ -118,7 +134,7 @@ import TriremeCore
         let carried = replica.take().items
         #expect(carried.contains(.versions(Self.second)))
         let later = Single { log in for item in carried { log(.item(item)) } }
-        #expect(later.core.versions == Self.second && later.core.learner.committed.versions == .first)
+        #expect(later.core.versions == Self.second && later.core.learner.committed.versions == .base)
     }
     // ◆ The log may have been cut short before the note.
     @Test func everyStartNotesItAnew() {
@@ -135,7 +151,7 @@ import TriremeCore
         }
         // It may be what makes room in the log again.
         replica.core.note(.logHasRoom(false))
-        #expect(hasNoted(.first) && !hasNoted(Self.second))
+        #expect(!hasNoted(Self.second))
         #expect(replica.turn().items.contains(.versions(Self.second)))
         #expect(!hasNoted(Self.second))
         replica.durable()
@@ -161,30 +177,14 @@ import TriremeCore
 
     // MARK: Messages
 
-    @Test func aStatusOfTheFirstLevelIsAsLongAsBefore() {
+    // A member of release 0.9.0 that joins begins with such a status: it ends after the marks.
+    @Test func aStatusOfTheFirstLevelIsStillRead() {
         var status = StatusMessage()
-        status.number = StatusNumber(g1, 1)
-        status.flags = [.wantsEcho, .hasForgotten]
-        status.knows = Versions(level: 2, machine: 3)
-        func bytes(_ level: UInt8) -> [UInt8] { Packet.bytes(level: level) { status.encode(into: &$0, members: 3) } }
-        let first = bytes(1)
-        let second = bytes(2)
-        #expect(second.count == first.count + 2 && second.starts(with: first))
-        for (bytes, knows) in [(first, Self.second), (second, status.knows)] {
+        (status.number, status.flags, status.knows) = (StatusNumber(g1, 1), [.wantsEcho, .hasForgotten], Self.second)
+        let bytes = Packet.bytes { status.encode(into: &$0, members: 3) }
+        for (bytes, knows) in [(bytes.dropLast(15), Self.untold), (bytes[...], Self.second)] {
             let read = bytes.withUnsafeBytes { StatusMessage.decode($0, members: 3) }
             #expect(read?.knows == knows && read?.flags == status.flags)
-        }
-    }
-    // An older program refuses the datagram by its header, and never sees such an entry.
-    @Test func aConfigurationNeedsTheSecondLevel() {
-        for (entry, level) in [(Entry(Self.second), 2), (cut(batch(0, 1)), 1), (.nothing, 1)] as [(Entry, UInt8)] {
-            var bytes = [UInt8](repeating: 0, count: 200)
-            bytes.withUnsafeMutableBytes {
-                var writer = WireWriter($0)
-                Propose(ballot: b(1, 1), slot: 1, first: 1, entry: entry).encode(into: &writer, members: 3)
-                #expect(writer.level == level)
-                #expect(Propose.decode(writer.bytes, members: 3)?.entry == entry)
-            }
         }
     }
     // Nobody but a sequencer proposes one.
@@ -203,45 +203,46 @@ import TriremeCore
         #expect(Set(entries.map(\.hash62) + [Entry.nothing.hash62]).count == 5)
     }
 
-    // ◆
-    @Test func aQuorumOfSilentFoundersHoldsTheRaiseBack() {
-        let newer = Versions(level: Versions.shortLevelMaximum, machine: 1)
-        let single = Single(offers: newer)
+    // ◆ They may have an older program, and the others could not go on without them.
+    @Test func aQuorumOfSilentFoundersHoldsTheVersionAndTheFirstCutBack() {
+        let single = Single(offers: Self.second, hasBaseLevel: false)
         let ballot = single.stand()
-        for member in 1...2 { hear(single, member, offers: newer) }
-        _ = single.turn(milliseconds: 60)
-        single.durable()
-        single.sendPromise(ballot, from: 1)
-        #expect(single.turn(milliseconds: 1).proposals.isEmpty && single.core.election.role == .sequencer)
-    }
-    @Test func theFirstCutWaitsWhileSilentFoundersHoldTheRaiseBack() {
-        let single = Single(offers: Versions(level: Versions.shortLevelMaximum, machine: 2))
-        let ballot = single.stand()
-        for member in 1...2 { hear(single, member, offers: Versions(level: Versions.shortLevelMaximum, machine: 1)) }
+        for member in 1...2 { hear(single, member, offers: Self.untold) }
         _ = single.turn(milliseconds: 60)
         single.durable()
         single.sendPromise(ballot, from: 1)
         single.append(batch(0, 1))
-        #expect(single.turn(milliseconds: 1).proposals.isEmpty && single.core.election.role == .sequencer)
+        #expect(single.turn(milliseconds: 1).proposals.map(\.entry) == [Entry(.base)])
+    }
+    // ◆ A founder that has told its limit keeps its say.
+    @Test(arguments: [Versions.base, untold]) func aFounderThatFallsSilentHoldsNoRaiseBack(told: Versions) {
+        let single = Single(offers: Self.second, hasBaseLevel: false)
+        hear(single, 2, offers: told)
+        single.tick(milliseconds: 60)
+        let ballot = single.stand()
+        _ = single.turn()
+        single.durable()
+        single.sendPromise(ballot, from: 1)
+        hear(single, 1, offers: Self.second)
+        #expect(single.turn(milliseconds: 1).proposals.map(\.entry) == [Entry(told == .base ? .base : Self.second)])
     }
     @Test func anOlderFounderThatLearnsNothingDelaysTheFirstCutOnlyBriefly() {
-        let single = sequencer(offers: Versions(level: 2, machine: 2), isNew: true)
-        for member in 1...2 { hear(single, member, offers: Self.second) }
+        let single = sequencer(isNew: true)
+        for member in 1...2 { hear(single, member, offers: .base) }
         _ = single.turn()
-        decide(single, 1)
+        decide(single, 1, last: .base)
         single.append(batch(0, 1))
         let proposals = (0..<450).flatMap { _ in
             for member in 1...2 {
-                single.echo(from: member) { ($0.knows, $0.commitIndex) = (Self.second, member == 1 ? 1 : 0) }
+                single.echo(from: member) { ($0.knows, $0.commitIndex) = (.base, member == 1 ? 1 : 0) }
             }
             return single.turn(milliseconds: 1).proposals
         }
         #expect(proposals.contains { $0.entry.kind == .cut })
     }
     @Test func aFounderThatLearnsNothingHoldsNoVersionBackAfterASlowFirstDecision() {
-        let offers = Versions(level: Versions.shortLevelMaximum, machine: 2)
-        let short = Versions(level: Versions.shortLevelMaximum, machine: 1)
-        let single = Single(offers: offers)
+        let (offers, short) = (Self.second, Self.untold)
+        let single = Single(offers: offers, hasBaseLevel: false)
         let ballot = single.stand()
         for member in 1...2 { hear(single, member, offers: short) }
         _ = single.turn()
@@ -249,28 +250,15 @@ import TriremeCore
         single.sendPromise(ballot, from: 1)
         func run(_ milliseconds: Int, learnt: UInt64) -> [Entry] {
             (0..<milliseconds).flatMap { _ in
-                single.echo(from: 1, level: 2) { ($0.knows, $0.commitIndex) = (learnt > 0 ? offers : short, learnt) }
+                single.echo(from: 1) { ($0.knows, $0.commitIndex) = (learnt > 0 ? offers : short, learnt) }
                 single.echo(from: 2) { $0.knows = short }
                 single.durable()
                 return single.turn(milliseconds: 1).proposals.filter { $0.slot == 2 }.map(\.entry)
             }
         }
         _ = run(400, learnt: 0)
-        decide(single, 1)
+        decide(single, 1, last: short)
         single.append(batch(0, 1))
         #expect(run(200, learnt: 1).first == Entry(offers))
-    }
-    // ◆ A founder of an older release keeps its say.
-    @Test(arguments: [4, Versions.shortLevelMaximum]) func aFounderThatFallsSilentHoldsNoRaiseBack(told: UInt8) {
-        let newer = Versions(level: Versions.shortLevelMaximum, machine: 1)
-        let single = Single(offers: newer)
-        hear(single, 2, offers: Versions(level: told, machine: 1))
-        single.tick(milliseconds: 60)
-        let ballot = single.stand()
-        _ = single.turn()
-        single.durable()
-        single.sendPromise(ballot, from: 1)
-        hear(single, 1, offers: newer)
-        #expect(single.turn(milliseconds: 1).proposals.map(\.entry) == [Entry(Versions(level: told, machine: 1))])
     }
 }

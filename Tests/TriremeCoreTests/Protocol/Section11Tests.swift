@@ -116,7 +116,7 @@ private final class Asker {
     }
     // ◆ The next epoch may have decided slots that no voter of this one knows of.
     @Test(arguments: [false, true]) func aRoundIsRepeatedWhenTheOrderLeavesTheEpoch(isSeenEnding: Bool) {
-        let single = Single { $0(.item(.versions(Versions(level: Versions.membershipLevel, machine: 1)))) }
+        let single = Single()
         let asker = Asker(single)
         #expect(asker.hear(1) { $0.highestVoted = 1 } == .behind)
         single.entries(from: 1, [Entry(Membership(epoch: 2))])
@@ -232,7 +232,7 @@ private final class Reader {
         #expect(reader.rounds.begun == 1)
     }
     @Test func aRoundThatIsRepeatedInANewEpochAsksAgain() {
-        let reader = Reader(Single { $0(.item(.versions(Versions(level: Versions.membershipLevel, machine: 1)))) })
+        let reader = Reader(Single())
         reader.read()
         reader.turn()
         reader.echo(voted: 1)

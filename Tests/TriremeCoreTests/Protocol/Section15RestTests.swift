@@ -5,10 +5,10 @@ import TriremeCore
 @testable import CoreCluster
 
 @Suite struct Section15Rest {
-    private func cluster(level: UInt8 = Versions.newestLevel, restMilliseconds: UInt64 = 100) -> Cluster {
+    private func cluster(restMilliseconds: UInt64 = 100) -> Cluster {
         var timing = Timing()
         timing.restNanoseconds = restMilliseconds * 1_000_000
-        let cluster = Cluster(3, offers: Versions(level: level, machine: 1), timing: timing)
+        let cluster = Cluster(3, timing: timing)
         cluster.traces = false
         cluster.run(milliseconds: 700)
         return cluster
@@ -49,9 +49,8 @@ import TriremeCore
         #expect(cluster.nodes[1].core.timeouts.silence(of: ReplicaID(0), now: cluster.now) == 25_000_000)
     }
 
-    @Test func nobodyRestsWithoutTheSettingOrBelowItsClusterVersion() {
-        for cluster in [cluster(restMilliseconds: 0), cluster(level: Versions.compressionLevel - 1)] {
-            #expect(resting(cluster) == 0 && statuses(cluster, milliseconds: 50) >= 10)
-        }
+    @Test func nobodyRestsWithoutTheSetting() {
+        let cluster = cluster(restMilliseconds: 0)
+        #expect(resting(cluster) == 0 && statuses(cluster, milliseconds: 50) >= 10)
     }
 }

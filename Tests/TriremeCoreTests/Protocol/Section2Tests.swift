@@ -121,7 +121,7 @@ import TriremeCore
     // Nor has a ballot that another than its owner prepares.
     @Test func nobodyPreparesAnothersBallot() {
         let acceptor = Single()
-        let body = Packet.bytes { Prepare(ballot: b(5, 1), from: 1).encode(into: &$0) }
+        let body = Packet.bytes { Prepare(ballot: b(5, 1), from: 1, start: g1).encode(into: &$0) }
         acceptor.send(.prepare, from: 2, body)
         #expect(acceptor.turn().items == [] && acceptor.core.acceptor.promise.isNone)
         acceptor.send(.prepare, from: 1, body)

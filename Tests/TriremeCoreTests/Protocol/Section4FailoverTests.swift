@@ -84,16 +84,9 @@ import TriremeCore
     }
     @Test func aSequencersLastStatusIsSuspectedAtOnce() {
         let single = follower(1)
-        single.status(from: 0, level: Versions.placementLevel) { ($0.sequencing, $0.isLast) = (term, true) }
+        single.status(from: 0) { ($0.sequencing, $0.isLast) = (term, true) }
         single.turn()
         #expect(single.core.isSuspecting && single.core.timeouts.isGone(ReplicaID(0)))
-    }
-    // A release that knows no level 6 would take the bit for "no ring".
-    @Test func belowItsLevelNoStatusIsTheLast() {
-        let single = follower(1)
-        single.status(from: 0, level: Versions.placementLevel - 1) { ($0.sequencing, $0.isLast) = (term, true) }
-        single.turn()
-        #expect(single.core.isSuspecting == false)
     }
 
     @Test func aSequencerThatHandsOverGoesOnProposingAndRepeatsTheName() {

@@ -5,11 +5,10 @@ import TriremeCore
 @testable import CoreCluster
 
 @Suite struct Section4Gathering {
-    private static let level = Versions(level: Versions.ringLevel, machine: 1)
 
     /// A sequencer among five in whose ballot three slots are decided, with the votes of members 2 and 3.
     private func sequencer() -> (Single, Ballot) {
-        let sequencer = Single(members: 5, gathersVotes: true) { $0(.item(.versions(Self.level))) }
+        let sequencer = Single(members: 5, gathersVotes: true)
         let ballot = sequencer.stand()
         sequencer.durable()
         for member in [1, 2] {
@@ -30,7 +29,7 @@ import TriremeCore
     }
     /// Member 1, which holds the proposals of `ballot` and has heard all others, but no vote.
     private func follower(_ ballot: Ballot) -> Single {
-        let follower = Single(1, members: 5) { $0(.item(.versions(Self.level))) }
+        let follower = Single(1, members: 5)
         for slot in 1...3 as ClosedRange<UInt64> { follower.propose(ballot, slot: slot, .nothing) }
         for member in [2, 3, 4] { follower.status(from: member) { _ in } }
         return follower
@@ -40,7 +39,7 @@ import TriremeCore
     }
     private func pass(_ status: StatusMessage, to follower: Single) {
         follower.send(
-            .status, from: 0, Packet.bytes(level: Versions.ringLevel) { status.encode(into: &$0, members: 5) })
+            .status, from: 0, Packet.bytes { status.encode(into: &$0, members: 5) })
         follower.turn()
     }
     private func remembered(_ single: Single, of member: Int) -> VoteRun? {
@@ -85,9 +84,9 @@ import TriremeCore
     }
 
     @Test(arguments: [true, false]) func votesGoToTheSequencerFirst(_ gathers: Bool) {
-        let voter = Single(gathersVotes: gathers) { $0(.item(.versions(Self.level))) }
+        let voter = Single(gathersVotes: gathers)
         voter.propose(b(2, 1), slot: 1, .nothing)
-        voter.status(from: 1, level: Versions.ringLevel) { $0.sequencing = b(2, 1) }
+        voter.status(from: 1) { $0.sequencing = b(2, 1) }
         voter.turn()
         _ = voter.core.takeStatus()
         voter.durable()

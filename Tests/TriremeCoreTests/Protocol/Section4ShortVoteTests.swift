@@ -9,7 +9,7 @@ import TriremeCore
 
     /// A follower that has heard the sequencer, and has appended the sequencer's lone batch and its own vote for it.
     private func follower(_ me: Int) -> Single {
-        let follower = Single(me) { $0(.item(.versions(Versions(level: Versions.loneLevel, machine: 1)))) }
+        let follower = Single(me)
         follower.status(from: 0) { $0.sequencing = ballot }
         follower.turn()
         follower.durable()

@@ -303,8 +303,6 @@ private struct Watch {
 
     // MARK: In the core
 
-    private static let level = Versions(level: Versions.clockLevel, machine: 1)
-
     private func tell(_ single: Single, from member: Int, wallClock: UInt64, lacking: MemberSet = MemberSet()) {
         let reading = ClockReading(start: .zero, takenAt: single.now, wallClock: wallClock, lacking: lacking)
         single.send(.clock, from: member, Packet.bytes { reading.encode(into: &$0) })
@@ -314,13 +312,12 @@ private struct Watch {
     }
 
     @Test(arguments: [Ordering.classic, .fast]) func aProposerWaitsForReadingsAndStampsTheirMedian(ordering: Ordering) {
-        let single = Single(ordering: ordering)
+        let single = Single(ordering: ordering, knowsClocks: false)
         let ballot = single.stand()
         _ = single.turn()
         single.durable()
         single.sendPromise(ballot, from: 1)
         _ = single.turn(milliseconds: 1)
-        single.core.note(.offeredSnapshot(Self.level))
         single.append(batch(0, 1))
         #expect(single.turn(milliseconds: 2).proposals.isEmpty)
         for member in 1...2 { tell(single, from: member, wallClock: UInt64(year) + UInt64(member)) }
@@ -329,36 +326,17 @@ private struct Watch {
 
     @Test func aMemberThatIsAQuorumByItselfWaitsForNobody() throws {
         let first = QuorumFamily(members: 3) { $0.contains(ReplicaID(0)) }
-        let single = Single(quorums: try Quorums(phase1: first, classic: first, fast: first, allowSingleCopy: true)) {
-            $0(.item(.versions(Self.level)))
-        }
+        let single = Single(
+            quorums: try Quorums(phase1: first, classic: first, fast: first, allowSingleCopy: true), knowsClocks: false)
         #expect(single.core.clock.time == single.now / 1_000)
-    }
-
-    @Test func besideAnOlderProgramAProposerDoesNotWaitForReadings() {
-        let single = Single(offers: Self.level)
-        single.status(from: 1, level: 6) { $0.knows = Self.level }
-        single.tick(milliseconds: 2)
-        #expect(single.core.clock.time == nil)
-        single.status(from: 2, level: 6) { $0.knows = Versions(level: 6, machine: 1) }
-        single.tick(milliseconds: 2)
-        #expect(single.core.clock.time == single.now / 1_000)
-    }
-
-    @Test func olderProgramsGetNoReadings() {
-        let single = Single(offers: Self.level)
-        _ = single.turn()
-        single.status(from: 1, level: 6) { $0.knows = Self.level }
-        single.status(from: 2, level: 6) { $0.knows = Versions(level: 6, machine: 1) }
-        #expect(readings(single.turn(milliseconds: 2)) == [.one(ReplicaID(1))])
     }
 
     @Test func whoeverLacksAReadingOrStartsGetsOneAtOnce() {
-        let single = Single { $0(.item(.versions(Self.level))) }
+        let single = Single()
         _ = single.turn()
         tell(single, from: 1, wallClock: 5, lacking: MemberSet([0]))
         single.send(.recall, from: 2, Packet.bytes { Recall(generation: .zero, epoch: 1).encode(into: &$0) })
-        #expect(readings(single.take()) == [.one(ReplicaID(1)), .one(ReplicaID(2))])
+        #expect(readings(single.takeAll()) == [.one(ReplicaID(1)), .one(ReplicaID(2))])
     }
 
     @Test func theBoundOnAStepEndsWithTheSlotThatRaisesTheLevel() {
@@ -366,9 +344,9 @@ private struct Watch {
             cut(batch(0, sequence), timestamp: UInt64(years * year))
         }
         let entries = [
-            stamped(1, years: 1), stamped(2, years: 2), Entry(Self.level), stamped(3, years: 3), stamped(4, years: 1),
+            stamped(1, years: 1), stamped(2, years: 2), Entry(.base), stamped(3, years: 3), stamped(4, years: 1),
         ]
-        let single = Single()
+        let single = Single(hasBaseLevel: false)
         single.send(
             .entries, from: 1,
             Packet.bytes {

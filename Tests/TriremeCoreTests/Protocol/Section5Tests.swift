@@ -151,7 +151,8 @@ import TriremeCore
                 == ["1: 0/g1.1:1…3", "3: 1/g1.1:1…1", "4: 0/g1.1:4…4"])
     }
     @Test func timeNeverFallsAndRisesInSteps() {
-        let single = Single()
+        // Stored slots of the first cluster versions still execute like this.
+        let single = Single(hasBaseLevel: false)
         let year: UInt64 = 31_557_600_000_000
         let stamps: [UInt64] = [year, 2 * year, year / 2, year + 5, .max, .max]
         var seen: [UInt64] = []

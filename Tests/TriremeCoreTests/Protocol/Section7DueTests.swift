@@ -10,12 +10,8 @@ import TriremeCore
     /// Its clock shows 1,000 µs, and 1,000 more with each millisecond.
     func acceptor(from: UInt64 = 1, isForgetful: Bool = false, recovering: [Single.Recovery.Step] = []) -> Single {
         let single = Single(0, members: 5, isForgetful: isForgetful, ordering: .fast) {
-            $0(.item(.versions(Versions(level: Versions.dueLevel, machine: 1))))
             for step in recovering { $0(step) }
         }
-        let reading = ClockReading(start: g1, takenAt: single.now, wallClock: single.now / 1_000, lacking: MemberSet())
-        single.send(.clock, from: 1, Packet.bytes { reading.encode(into: &$0) })
-        single.tick()
         single.any(round, from: from)
         single.turn()
         return single

@@ -27,12 +27,10 @@ import TriremeCore
         let reported = votes.enumerated().map {
             ReportedVote(slot: UInt64($0 + 1), ballot: b(1, 1), half: .classic, entry: $1)
         }
-        let starts =
-            single.core.versions.level > 1 ? PromiseStarts(acceptor: g1, candidate: single.core.generation) : nil
         let parts = stride(from: 0, to: max(1, votes.count), by: 10).map { Array(reported.dropFirst($0).prefix(10)) }
         for (part, votes) in parts.enumerated() {
             single.sendPromise(
-                ballot, from: 1, part: UInt8(part), parts: UInt8(parts.count), votes: votes, starts: starts)
+                ballot, from: 1, part: UInt8(part), parts: UInt8(parts.count), votes: votes)
         }
         single.turn()
         #expect(single.core.election.role == .sequencer)
@@ -111,12 +109,12 @@ import TriremeCore
     }
     // ◆
     @Test func nothingIsGivenAwayAboveAMembersEntry() {
-        let single = Single { $0(.item(.versions(Versions(level: Versions.rotationLevel, machine: 1)))) }
+        let single = Single()
         #expect(rotates(sequencer(single, finding: [Entry(Membership(epoch: 2))])).isEmpty)
     }
 
     @Test func votesThatPhaseOneHasMissedGetEmptySlots() {
-        let sequencer = sequencer(Single { $0(.item(.versions(Versions(level: Versions.rotationLevel, machine: 1)))) })
+        let sequencer = sequencer(Single())
         sequencer.status(from: 2) { $0.highestVoted = 3 }
         let proposals = sequencer.turn(milliseconds: 2).proposals
         #expect(proposals.map(\.slot) == [1, 2, 3] && proposals.allSatisfy { $0.entry == .nothing })

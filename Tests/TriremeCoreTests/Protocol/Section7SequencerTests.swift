@@ -35,13 +35,10 @@ import TriremeCore
         sequencer.append(batch(0, sequencer.core.generation, 1))
         let proposals = sequencer.turn().proposals
         #expect(proposals.map(\.half) == [.fast] && proposals[0].ballot == ballot)
-        // And what it holds of others not at all, as long as they may do it themselves.
-        #expect(proposals[0].entry.cut[1].isEmpty)
     }
     @Test func whatNobodyProposesItTakesUp() {
         let (sequencer, _) = sequencer()
-        #expect(sequencer.turn().proposals.isEmpty)
-        let proposals = sequencer.turn(milliseconds: 50).proposals
+        let proposals = sequencer.turn().proposals
         #expect(proposals.map(\.half) == [.fast] && !proposals[0].entry.cut[1].isEmpty)
     }
     /// Both others have voted in half 0, each for its own; the sequencer's own vote is for `a`.
@@ -66,18 +63,6 @@ import TriremeCore
         #expect(sequencer.core.fast.counts.joins == 1)
         #expect(sequencer.turn().proposals.isEmpty)
     }
-    // The slot is free: what this replica holds goes along, so that whoever is always a little late does not lose every slot.
-    @Test func aJoinTakesAlongWhatIsHeld() {
-        let (sequencer, _) = collided()
-        sequencer.append(batch(1, 2))
-        sequencer.append(batch(0, sequencer.core.generation, 1))
-        sequencer.durable()
-        let joins = sequencer.turn().proposals.filter { $0.half == .classic }
-        #expect(joins.map(\.slot) == [1])
-        let joined = joins[0].entry.cut
-        #expect(joined[0] == batch(0, sequencer.core.generation, 1).position)
-        #expect(joined[1] == batch(1, 2).position && joined[2] == batch(2, 1).position)
-    }
     // Each slot waits for a member that is heard and never votes. The wait follows what votes take, which is nothing here; were it to count
     // itself, each slot would wait twice as long as the one before.
     @Test func thePatienceDoesNotFollowItself() {
@@ -85,7 +70,7 @@ import TriremeCore
         var waits: [Int] = []
         for slot in 1...8 as ClosedRange<UInt64> {
             if slot > 1 { sequencer.append(batch(1, slot)) }
-            let entry = cut(nil, batch(1, slot))
+            let entry = cut(nil, batch(1, slot), batch(2, 1))
             sequencer.propose(ballot, slot: slot, entry, from: 1, half: .fast)
             _ = sequencer.turn()
             sequencer.durable()
@@ -158,37 +143,6 @@ import TriremeCore
 
     // MARK: proposers
 
-    @Test func aProposerTakesTheNextSlot() {
-        let proposer = Single(1)
-        let own = { batch(1, proposer.core.generation, $0) }
-        let round = f(1, 2)
-        proposer.any(round, from: 3)
-        proposer.append(own(1))
-        let first = proposer.turn().proposals
-        #expect(first.map(\.slot) == [3] && first[0].half == .fast && first[0].first == 3)
-        #expect(first[0].entry.cut[1] == own(1).position)
-        // Another's proposal and votes are seen: the next one is free.
-        proposer.propose(round, slot: 4, first: 3, cut(batch(0, 1)), from: 0, half: .fast)
-        proposer.mark(from: 0, round, slot: 5, .vote(.fast, for: z))
-        #expect(proposer.turn().proposals.isEmpty)
-        proposer.append(own(2))
-        #expect(proposer.turn().proposals.map(\.slot) == [6])
-    }
-    // What lost a collision is proposed again.
-    @Test func whatLostIsProposedAgain() {
-        let proposer = Single(1)
-        let round = f(1, 2)
-        proposer.any(round)
-        proposer.append(batch(1, proposer.core.generation, 1))
-        #expect(proposer.turn().proposals.map(\.slot) == [1])
-        proposer.send(
-            .entries, from: 0,
-            Packet.bytes { writer in
-                EntriesHeader(first: 1, count: 1).encode(into: &writer)
-                writer.put(.nothing, members: 3)
-            })
-        #expect(proposer.turn().proposals.map(\.slot) == [2])
-    }
     // What a status tells of the time to a decision is of the present round: what was under way when it began says nothing.
     @Test func aNewRoundIsMeasuredAnew() {
         let origin = Single(1)

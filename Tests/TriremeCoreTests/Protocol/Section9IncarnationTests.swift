@@ -4,8 +4,6 @@ import TriremeCore
 
 @testable import CoreCluster
 
-private let fourth = Versions(level: Versions.membershipLevel, machine: 1)
-private let fifth = Versions(level: Versions.incarnationLevel, machine: 1)
 /// The first incarnation of a machine that has joined.
 private let joined = Generation(epoch: 7, counter: 1)
 
@@ -108,7 +106,7 @@ extension Single {
     // MARK: Prepares and promises
 
     @Test func thePrepareOfAClosedIncarnationIsRefused() {
-        let single = Single { $0(.item(.versions(fifth))) }
+        let single = Single()
         single.close(1, before: joined)
         for (start, isAnswered) in [(g1, false), (.zero, false), (joined, true)] {
             single.prepare(b(1, 1), start: start)
@@ -116,7 +114,7 @@ extension Single {
         }
     }
     @Test func thePromiseOfAClosedIncarnationIsRefused() {
-        let single = Single { $0(.item(.versions(fifth))) }
+        let single = Single()
         single.close(2, before: joined)
         let (ballot, mine) = (single.candidate(), single.core.generation)
         single.sendPromise(ballot, from: 2, starts: PromiseStarts(acceptor: g1, candidate: mine))
@@ -127,17 +125,16 @@ extension Single {
     }
     // ◆ A process and its successor may take equal ballots, and they share an address.
     @Test func aPromiseForItsSuccessorEndsACandidate() {
-        let single = Single { $0(.item(.versions(fifth))) }
+        let single = Single()
         single.sendPromise(single.candidate(), from: 2, starts: PromiseStarts(acceptor: g1, candidate: joined))
         #expect(single.role != .sequencer && single.isReplaced)
     }
-    @Test(arguments: [Versions.membershipLevel, Versions.incarnationLevel])
-    func aPromiseNamesBothIncarnationsFromLevelFiveOn(level: UInt8) {
+    @Test func aPromiseNamesBothIncarnations() {
         let single = Single()
         single.close(1, before: joined)
         single.prepare(b(1, 1), start: joined)
         single.durable()
-        let body = Packet.bytes(level: level) {
+        let body = Packet.bytes {
             single.core.encodePromise(ballot: b(1, 1), from: 1, part: 0, parts: 1, into: &$0)
         }
         let starts = body.withUnsafeBytes { bytes in
@@ -146,14 +143,7 @@ extension Single {
             return reader.hasMore ? PromiseStarts.decode(&reader) : nil
         }
         let named = PromiseStarts(acceptor: single.core.generation, candidate: joined)
-        #expect(starts == (level == Versions.incarnationLevel ? named : nil))
-    }
-    // After a power failure only the candidate may know that the level was raised. It would refuse every promise below that level.
-    @Test func aPrepareTeachesTheLevel() {
-        let single = Single { $0(.item(.versions(fourth))) }
-        single.prepare(b(1, 1), start: g1)
-        let versions = single.core.versions
-        #expect(single.answersPrepare && versions == fifth)
+        #expect(starts == named)
     }
     // ◆ The promise that it holds may tell of a vote that the member has forgotten.
     @Test func aCandidateThatClosesAnIncarnationGivesUp() {
@@ -181,7 +171,7 @@ extension Single {
 
     // ◆ All three others have voted for slot 2 in a fast round of epoch 1, and then slot 1 ends that epoch.
     @Test func marksOfAnEndedEpochDecideNothing() {
-        let single = Single(members: 4) { $0(.item(.versions(fourth))) }
+        let single = Single(members: 4)
         let entry = cut(nil, batch(1, 1))
         single.propose(f(1, 1), slot: 2, entry, half: .fast)
         for member in 1...3 { single.mark(from: member, f(1, 1), slot: 2, .vote(.fast, for: entry)) }
@@ -190,7 +180,7 @@ extension Single {
     }
     // ◆ A late status of the former epoch's sequencer does not open its fast round again.
     @Test func nobodyVotesInTheFastRoundOfAnEndedEpoch() {
-        let single = Single { $0(.item(.versions(fourth))) }
+        let single = Single()
         single.any(f(1, 1))
         single.enterSecondEpoch()
         single.any(f(1, 1))
@@ -199,14 +189,14 @@ extension Single {
         #expect(effects.votes.isEmpty && effects.proposals.isEmpty)
     }
     @Test func aSnapshotOfALaterEpochEndsACandidacy() {
-        let single = Single { $0(.item(.versions(fourth))) }
+        let single = Single()
         _ = single.candidate()
         single.core.step(.snapshotInstalled(slot: 3, cut: Cut(epoch: 2)), into: &single.effects)
         #expect(single.role == .follower)
     }
     // The members have last seen different ballots of epoch 1, and nobody opens epoch 2. They still agree on whom they suspect.
     @Test func anEpochWithoutASequencerGetsOne() {
-        let single = Single { $0(.item(.versions(fourth))) }
+        let single = Single()
         single.status(from: 1) { $0.promise = b(3, 1) }
         single.enterSecondEpoch()
         _ = single.turn(milliseconds: 60)
@@ -216,7 +206,7 @@ extension Single {
     }
     // ◆ One status may come from a closed process, which knows nothing of incarnations that were closed after it.
     @Test func anEpochReadmitsOnlyAReplicaThatKnowsTheClosedIncarnations() {
-        let single = Single(members: 5, isForgetful: true) { $0(.item(.versions(fourth))) }
+        let single = Single(members: 5, isForgetful: true)
         single.enterSecondEpoch(naming: single.core.generation)
         single.echo(from: 1)
         #expect(single.turn(milliseconds: 1).items.isEmpty)
@@ -225,7 +215,7 @@ extension Single {
     }
     // It may hear nobody else. The epoch's sequencer is not closed, since it has won an election.
     @Test func theEpochsSequencerAloneIsEnoughForThat() {
-        let single = Single(isForgetful: true) { $0(.item(.versions(fourth))) }
+        let single = Single(isForgetful: true)
         single.enterSecondEpoch(naming: single.core.generation)
         single.status(from: 1) { ($0.epoch, $0.sequencing) = (2, b(2, 1, epoch: 2)) }
         #expect(single.turn(milliseconds: 1).items.first == .closedStarts(of: ReplicaID(1), before: g1))
@@ -247,8 +237,7 @@ extension Single {
 
     /// Replica 0 orders, and member 1 votes.
     private func sequencer(_ recover: (borrowing Single.Recovery) -> Void = { _ in }) -> Single {
-        let single = Single(offers: fourth) {
-            $0(.item(.versions(fourth)))
+        let single = Single {
             recover($0)
         }
         single.sendPromise(single.candidate(), from: 1)

@@ -34,11 +34,11 @@ extension [Effect] {
         let asked = Readmit(question, generation: single.core.generation, epoch: 1, attempt: attempt)
         var answer = ReadmitAnswer(
             asker: single.core.configuration.me, asked: asked, generation: start, promise: promise, slot: slot)
+        answer.starts[member] = start
         for (member, start) in starts.enumerated() { answer.starts[member] = start }
-        let level = starts.isEmpty ? 1 : Versions.incarnationLevel
         single.send(
             .readmitAnswer, from: member,
-            Packet.bytes(level: level) { answer.encode(into: &$0, members: single.members) })
+            Packet.bytes { answer.encode(into: &$0, members: single.members) })
     }
     /// Has asked everybody twice.
     private func told(promise: Ballot = .none, slot: UInt64 = 0) -> Single {

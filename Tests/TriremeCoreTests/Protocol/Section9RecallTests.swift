@@ -130,7 +130,6 @@ extension [Effect] {
     // A member that has restarted empty may get an old status late, and speaks cluster version 1 until it has learnt more.
     @Test func aLossFromBeforeTheReadmissionIsNotHeldAgainstIt() {
         let single = Single(isAnswered: false) { recover in
-            recover(.item(.versions(Versions(level: Versions.incarnationLevel, machine: 1))))
             recover(.item(.closedStarts(of: ReplicaID(0), before: Generation(epoch: 1, counter: 2))))
         }
         single.memory(from: 1) {
@@ -302,7 +301,7 @@ extension [Effect] {
         _ = single.turn(milliseconds: 150)
         single.any(f(2, 1))
         single.append(batch(1, 1))
-        single.propose(f(2, 1), slot: 1, cut(nil, batch(1, 1)), half: .fast)
+        single.propose(f(2, 1), slot: 1, cut(nil, batch(1, 1), timestamp: single.now / 1_000), half: .fast)
         #expect(single.turn().items == [])
         single.close(f(2, 1), 2...2)
         #expect(single.turn().items == [])

@@ -3,8 +3,6 @@ import TriremeCore
 
 @testable import CoreCluster
 
-let twelfth = Versions(level: Versions.shapeLevel, machine: 1)
-
 extension Shape {
     static var three: Shape { Shape(founders: 3) }
 
@@ -40,7 +38,7 @@ extension Shape {
 extension Single {
     /// A replica that has entered epoch 2. All members have answered its start.
     static func replica(
-        _ me: Int = 0, of shape: Shape, isForgetful: Bool = false, offers: Versions = .first,
+        _ me: Int = 0, of shape: Shape, isForgetful: Bool = false, offers: Versions = .base,
         listed: ListedMembers = ListedMembers(), logged items: [LogItem] = []
     ) -> Single {
         let members = shape.inEpoch(2)
@@ -48,7 +46,6 @@ extension Single {
             me, isForgetful: isForgetful, offers: offers, listed: listed,
             isWitness: shape.stateless.contains(ReplicaID(me))
         ) { log in
-            log(.item(.versions(twelfth)))
             log(.item(.decidedEntry(slot: 1, entry: Entry(members))))
             log(.item(.decided(first: 1, last: 1)))
             log(.item(.members(members)))

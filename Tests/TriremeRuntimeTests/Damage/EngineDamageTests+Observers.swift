@@ -15,7 +15,9 @@ extension EngineDamageTests {
             #expect(bench.isForgetful && bench.logIsForgetful)
             #expect(bench.takeNotice() != nil)
             bench.arrive(.prepare) {
-                Prepare(ballot: Ballot(epoch: 1, round: 9, owner: ReplicaID(1)), from: 1).encode(into: &$0)
+                Prepare(
+                    ballot: Ballot(epoch: 1, round: 9, owner: ReplicaID(1)), from: 1, start: EngineAloneTests.generation
+                ).encode(into: &$0)
             }
             bench.propose(1, 4)
             bench.turns(10)
@@ -58,7 +60,7 @@ extension EngineDamageTests {
         let second = try Bench(disk, base) { $0.generation = $0.asked }
         second.turns(10)
         #expect(second.failure?.contains("old copy") == true)
-        let third = try Bench(disk, base)
+        let third = try Bench(disk.afterCrash(), base)
         third.turns(2)
         #expect(third.failure == nil && second.generation < third.generation)
     }

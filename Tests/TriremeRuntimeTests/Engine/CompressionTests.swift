@@ -7,7 +7,7 @@ import TriremeRuntime
 import TriremeStorage
 
 @Suite struct CompressionTests {
-    private static let able: Versions = Versions(level: Versions.compressionLevel, machine: 1, compresses: true)
+    private static let able: Versions = Versions(level: Versions.baseLevel, machine: 1, compresses: true)
     private static func repeating(_ byte: UInt8) -> [UInt8] { [UInt8](repeating: byte, count: 2_000) }
     private static let random: [UInt8] = {
         var random = CoreRandom(seed: 1)
@@ -150,7 +150,7 @@ import TriremeStorage
         #expect(again.service.seen == expected && again.service.unknownOutcomes == 0)
 
         let stopped = disk.afterCrash()
-        let (before, lacking) = (stopped.files, Versions(level: Versions.compressionLevel, machine: 1))
+        let (before, lacking) = (stopped.files, Versions.base)
         let error = #expect(throws: StorageError.self) { _ = try run(stopped, knows: lacking, offers: lacking) }
         #expect(error?.sentence == Versions.compressionRefusal && stopped.files == before)
     }
@@ -162,10 +162,10 @@ import TriremeStorage
         #expect(result.service.seen == batches.map { $1 ? nil : $0 })
     }
 
-    // ◆ Not even where the operator holds only the level back.
+    // ◆
     @Test func nothingIsCompressedBeforeItIsInForce() throws {
-        let offers = Versions(level: Versions.compressionLevel - 1, machine: 1, compresses: true)
-        let result = try run(EngineAloneTests().formatted(), offers: offers, [(Self.repeating(1), false)])
+
+        let result = try run(EngineAloneTests().formatted(), offers: .base, [(Self.repeating(1), false)])
         #expect(result.service.seen == [Self.repeating(1)] && result.counters.compressedBatches == 0)
     }
 

@@ -56,7 +56,7 @@ import TriremeTransport
     }
     func start(
         _ disk: ScriptedDisk, _ script: Scripted, _ pool: BufferPool, _ wanted: EngineSettings? = nil,
-        service: any Application & Gateway = Nothing(), geometry: LogGeometry = geometry,
+        service: any Application & Gateway = Nothing(), geometry: LogGeometry = geometry, hasBaseLevel: Bool = true,
         remembered: (inout Memory) -> Void = { _ in }
     ) throws -> Engine<ScriptedDevice, ScriptedNetwork> {
         let settings = try wanted ?? settings()
@@ -64,9 +64,14 @@ import TriremeTransport
         var engine = try Engine.open(
             settings, network: ScriptedNetwork(script: script), pool: pool, application: service, gateway: service,
             openLog: { recovered in
-                try Log.open(ScriptedDevice(disk), identity: Self.identity, geometry: geometry, members: members) {
+                let log = try Log.open(
+                    ScriptedDevice(disk), identity: Self.identity, geometry: geometry, members: members
+                ) {
                     (event) throws(StorageError) in try recovered.take(event)
                 }
+                // No scripted member raises the cluster version.
+                if members > 1, hasBaseLevel { try recovered.take(.item(.versions(.base))) }
+                return log
             })
         let generation = engine.settings.generation
         engine.start()
@@ -203,7 +208,9 @@ import TriremeTransport
         func promise(until bytes: UInt64) {
             while engine.log.endOffset < bytes, round < 2_000 {
                 round += 1
-                arrive(.prepare) { Prepare(ballot: ballot(round), from: 1).encode(into: &$0) }
+                arrive(.prepare) {
+                    Prepare(ballot: ballot(round), from: 1, start: EngineAloneTests.generation).encode(into: &$0)
+                }
             }
         }
         promise(until: 3 << 19)
@@ -274,7 +281,7 @@ import TriremeTransport
         let script = Scripted()
         var engine = try start(disk, script, pool(try settings()))
         let ballot = Ballot(epoch: 1, round: 4, owner: ReplicaID(1))
-        let prepare = message { Prepare(ballot: ballot, from: 1).encode(into: &$0) }
+        let prepare = message { Prepare(ballot: ballot, from: 1, start: EngineAloneTests.generation).encode(into: &$0) }
         script.arrivals.append { _ in .control(.prepare, from: ReplicaID(1), body: prepare) }
         // Two seconds in which nothing happens.
         for turn in 1...200 as ClosedRange<UInt64> {

@@ -50,7 +50,7 @@ import TriremeTransport
         }
         func prepare(_ round: UInt32) {
             let ballot = Ballot(epoch: 1, round: round, owner: ReplicaID(1))
-            arrive(.prepare) { Prepare(ballot: ballot, from: 1).encode(into: &$0) }
+            arrive(.prepare) { Prepare(ballot: ballot, from: 1, start: EngineAloneTests.generation).encode(into: &$0) }
         }
         /// Another member asks for a snapshot, so that one is taken.
         func wantSnapshot() { arrive(.snapshotRequest) { SnapshotRequest(above: 0).encode(into: &$0) } }
@@ -121,7 +121,9 @@ import TriremeTransport
         // Its record is queued, or under way, when the replica is told to end.
         bench.script.arrivals.append { [base] _ in
             let ballot = Ballot(epoch: 1, round: 8, owner: ReplicaID(1))
-            let body = base.message { Prepare(ballot: ballot, from: 1).encode(into: &$0) }
+            let body = base.message {
+                Prepare(ballot: ballot, from: 1, start: EngineAloneTests.generation).encode(into: &$0)
+            }
             return .control(.prepare, from: ReplicaID(1), body: body)
         }
         _ = bench.engine.turn(now: 2_000_000_000, wallClock: 1)

@@ -43,7 +43,7 @@ import TriremeStateMachine
         }
         override func apply(
             _ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool
-        ) { events.append("command") }
+        ) { if !batch.isEmpty { events.append("command") } }
         override func answer(_ reads: ReadBatch, to sink: any AnswerSink) {
             events.append("read")
             readCount += reads.count
@@ -56,7 +56,7 @@ import TriremeStateMachine
 
     private func decideOwnBatch(_ bench: EngineLivesTests.Bench) {
         var cut = Cut(epoch: 1)
-        cut[0] = EngineAloneTests.batch(1, bench.generation, lane: 0).position
+        cut[0] = EngineAloneTests.batch(bench.engine.counters.ownBatches, bench.generation, lane: 0).position
         bench.decide(1, Entry(cut))
     }
 
@@ -72,8 +72,10 @@ import TriremeStateMachine
     @Test func aReadPrecedesTheNextCommandHoweverManyRoundsHavePassed() throws {
         let client = Client()
         let bench = try EngineLivesTests.Bench(base.formatted(), base, service: client)
-        client.takesAnswers = false
-        for round in 1...100 as ClosedRange<UInt64> {
+        // Before the first echo, a read would ask for an empty batch.
+ echo(bench)
+ client.takesAnswers = false
+ for round in 2...101 as ClosedRange<UInt64> {
             client.read()
             bench.turns(1)
             echo(bench, number: round)
@@ -90,7 +92,7 @@ import TriremeStateMachine
     @Test func aStalledReplicaStillFallsBackOnTheLog() throws {
         let client = Client()
         let bench = try EngineLivesTests.Bench(base.formatted(), base, service: client, refuseAfter: 1_000_000)
-        bench.decide(1, Entry(Versions(level: Versions.emptyBatchLevel, machine: 1)))
+        bench.decide(1, Entry(.base))
         for number in 1...2 as ClosedRange<UInt64> {
             echo(bench, number: number, highestVoted: 5)
             client.read()

@@ -17,7 +17,7 @@ import TriremeTransport
         for member in hearing {
             var status = StatusMessage()
             status.number = StatusNumber(EngineAloneTests.generation, 1)
-            status.epoch = 1
+            (status.epoch, status.usesRing) = (1, isRing)
             if reporting { status.received[lane] = batch.position }
             let body = base.message { status.encode(into: &$0, members: 3) }
             script.arrivals.append { _ in .control(.status, from: ReplicaID(member), body: body) }

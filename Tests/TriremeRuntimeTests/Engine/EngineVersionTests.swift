@@ -40,17 +40,17 @@ import TriremeStorage
     // ◆ It says which version is missing, and leaves the disk as it is.
     @Test(arguments: [
         (
-            Versions(level: 2, machine: 4),
+            Versions(level: 20, machine: 4),
             "the cluster executes version 4 of the state machine, and this binary knows version 3"
         ),
-        (Versions(level: 3, machine: 1), "the cluster version (level) is 3, and this binary knows version 2"),
+        (Versions(level: 21, machine: 1), "the cluster version (level) is 21, and this binary knows version 20"),
     ])
     func itRefusesVersionsThatItDoesNotKnow(versions: Versions, sentence: String) throws {
         let decided: [LogItem] = [.decidedEntry(slot: 1, entry: Entry(versions)), .decided(first: 1, last: 1)]
         for items in [decided, [.versions(versions)]] {
             let disk = try disk(items)
             let before = disk.files
-            let settings = try settings(Versions(level: 2, machine: 3))
+            let settings = try settings(Versions(level: 20, machine: 3))
             let error = #expect(throws: StorageError.self) {
                 _ = try alone.start(disk, Scripted(), alone.pool(settings), settings)
             }
@@ -59,24 +59,39 @@ import TriremeStorage
         }
     }
 
-    // ◆ What comes after a configuration is executed as it says, and datagrams leave in its level.
+    // ◆ What comes after a configuration is executed as it says.
     @Test func itFollowsAConfiguration() throws {
-        let versions = Versions(level: 2, machine: 3)
+        let versions = Versions(level: 20, machine: 3)
         let disk = try disk([.decidedEntry(slot: 1, entry: Entry(versions)), .decided(first: 1, last: 1)])
         let settings = try settings(versions)
         let service = Versioned()
         let engine = try alone.start(disk, Scripted(), alone.pool(settings), settings, service: service)
-        #expect(service.used == [3] && engine.network.level == 2 && engine.failure == nil)
+        #expect(service.used == [3] && engine.failure == nil)
+    }
+
+    // ◆ Its batch could get a slot that executes under older rules.
+    @Test func itSealsNothingBeforeTheOrderHasTheBaseLevel() throws {
+        let (settings, script) = (try alone.settings(), Scripted())
+        var engine = try alone.start(try disk([]), script, alone.pool(settings), settings, hasBaseLevel: false)
+        let early = engine.maySeal
+        let body = alone.message {
+            EntriesHeader(first: 1, count: 1).encode(into: &$0)
+            $0.put(Entry(.base), members: Self.members)
+        }
+        script.arrivals.append { _ in .control(.entries, from: ReplicaID(1), body: body) }
+        _ = engine.turn(now: 3, wallClock: 1)
+        let late = engine.maySeal
+        #expect(!early && late)
     }
 
     // ◆ One that learns of it while it runs ends before it executes anything in another way than the others.
     @Test func itEndsBeforeItActsOtherwise() throws {
-        let settings = try settings(Versions(level: 2, machine: 1))
+        let settings = try settings(Versions(level: 20, machine: 1))
         let script = Scripted()
         var engine = try alone.start(try disk([]), script, alone.pool(settings), settings)
         let body = alone.message {
             EntriesHeader(first: 1, count: 1).encode(into: &$0)
-            $0.put(Entry(Versions(level: 2, machine: 2)), members: Self.members)
+            $0.put(Entry(Versions(level: 20, machine: 2)), members: Self.members)
         }
         script.arrivals.append { _ in .control(.entries, from: ReplicaID(1), body: body) }
         _ = engine.turn(now: 3, wallClock: 1)

@@ -58,8 +58,9 @@ import TriremeTransport
         var engine = try Engine.open(
             settings, network: ScriptedNetwork(script: script), pool: base.pool(settings), application: clients,
             gateway: clients,
-            openLog: { _ in
-                Log(
+            openLog: { recovered in
+                try recovered.take(.item(.versions(.base)))
+                return Log(
                     volatile: MemoryDevice(), identity: EngineAloneTests.identity, generation: settings.generation,
                     members: 3)
             })

@@ -25,7 +25,7 @@ extension EngineAloneTests {
         ) { _ in }
         var membership = Membership(epoch: 2, slot: slot)
         membership.shape = shape
-        let last = [Entry(Versions(level: Versions.shapeLevel, machine: 1)), Entry(membership)]
+        let last = [Entry(.base), Entry(membership)]
         for (before, entry) in (Array(repeating: Entry.nothing, count: Int(slot) - 2) + last).enumerated() {
             _ = log.append(.decidedEntry(slot: UInt64(before + 1), entry: entry))
         }

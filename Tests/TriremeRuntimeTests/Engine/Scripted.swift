@@ -22,7 +22,6 @@ struct ScriptedNetwork: Network, ~Copyable {
     }
     mutating func takeBuffer() -> UInt32? { script.empty.buffers.popLast()?.0 }
     var wantsBuffers: Bool { false }
-    var level: UInt8 = 1
     var history: UInt64? = 0
     var lastHistory: UInt64 { 0 }
     mutating func multicast(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer) {

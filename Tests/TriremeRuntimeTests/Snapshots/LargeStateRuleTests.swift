@@ -12,8 +12,7 @@ import TriremeStorage
 
     @Test func theIndexesGrowWithTheStateOnceNoEarlierReleaseCanReturn() throws {
         let large = try large()
-        #expect([64, 65, 183, 100_000].map { large.indexGrowth(stateBytes: $0 << 20, level: 14) } == [1, 2, 4, 32])
-        #expect(large.indexGrowth(stateBytes: 1 << 30, level: 13) == 1)
+        #expect([64, 65, 183, 100_000].map { large.indexGrowth(stateBytes: $0 << 20) } == [1, 2, 4, 32])
     }
 
     @Test func aMemberWaitsOnlyWhereThatLeavesAQuorum() throws {

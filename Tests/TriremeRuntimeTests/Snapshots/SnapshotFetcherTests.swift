@@ -163,7 +163,9 @@ import TriremeTransport
         /// A prepare is answered only when the promise is durable: the log goes on.
         func prepare(_ round: UInt32) {
             let ballot = Ballot(epoch: 1, round: round, owner: ReplicaID(1))
-            let body = base.message { Prepare(ballot: ballot, from: 1).encode(into: &$0) }
+            let body = base.message {
+                Prepare(ballot: ballot, from: 1, start: EngineAloneTests.generation).encode(into: &$0)
+            }
             script.arrivals.append { _ in .control(.prepare, from: ReplicaID(1), body: body) }
         }
         /// Logs have brought it as far as the others are.
@@ -247,7 +249,7 @@ import TriremeTransport
         let bench = try Bench(EngineAloneTests(), service: sevens)
         bench.disk.files[.snapshot(0)] = [UInt8](repeating: 0xEE, count: 2 << 20)
         bench.holdsReads = true
-        bench.turns(200) { bench.disk.pending.isEmpty }
+        bench.turns(200) { bench.disk.pending.allSatisfy(\.isWrite) }
         #expect(bench.disk.pending.count == 1)
         bench.decideAll()
         bench.turns(20) { bench.executedSlot < Bench.slot }
@@ -310,13 +312,13 @@ import TriremeTransport
         #expect(bench.executedSlot == Bench.slot)
     }
     /// A donor that makes this replica wait for every block is left for another one. Where all are slow, it stays with one of them.
-    @Test(arguments: [[2], [1, 2]]) func aSlowDonorIsLeft(slow: [Int]) throws {
+    @Test(arguments: [[1], [1, 2]]) func aSlowDonorIsLeft(slow: [Int]) throws {
         let bench = try Bench(EngineAloneTests(), blocks: 15)
         bench.donors = [ReplicaID(1), ReplicaID(2)]
         bench.slow = slow.map { ReplicaID($0) }
         bench.turns(3_000) { bench.executedSlot < Bench.slot }
         #expect(bench.executedSlot == Bench.slot)
-        let expected = slow.count == 1 ? [ReplicaID(2), ReplicaID(1)] : [ReplicaID(2), ReplicaID(1), ReplicaID(2)]
+        let expected = slow.count == 1 ? [ReplicaID(1), ReplicaID(2)] : [ReplicaID(1), ReplicaID(2), ReplicaID(1)]
         #expect(bench.offered == expected, "\(bench.offered)")
     }
     @Test func allAreAskedInTurn() throws {
@@ -350,7 +352,7 @@ import TriremeTransport
         let bench = try Bench(EngineAloneTests())
         bench.areHasty = true
         bench.turns(1_000)
-        let told = bench.notices.filter { $0.contains("raise catchUpPercent (now 10)") }
+        let told = bench.notices.filter { $0.contains("raise log.segments") }
         #expect(told.count == 1 && bench.requests > 3, "\(bench.notices)")
     }
 

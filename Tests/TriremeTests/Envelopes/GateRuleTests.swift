@@ -11,7 +11,7 @@ import TriremeRuntime
     private let one = Scribe.command(1)
     private let timely = Envelope(deadline: 5_000)
     private func large(_ key: UInt8) -> [UInt8] { Scribe.command(key, bytes: 20_000) }
-    private func tell(_ support: EnvelopeSupport) { replica.gateway.tell(support, now: replica.now) }
+    private func tell(_ time: AgreedTime) { replica.gateway.tell(time, now: replica.now) }
     /// A deadline on the monotonic clock.
     private func after(_ microseconds: UInt64) -> Envelope {
         Envelope(deadline: Envelope.localDeadlineBit | (replica.now / 1_000 + microseconds))
@@ -35,45 +35,19 @@ import TriremeRuntime
         #expect(found == users.map { $0?.text })
     }
 
-    @Test func anEnvelopeWaitsForTheClusterVersionAndLaterCommandsWaitBehindIt() {
-        tell(.pending(nil))
-        for key in 1...3 as ClosedRange<UInt8> { client.send(Scribe.command(key), key == 2 ? timely : nil) }
-        #expect(cluster.run().count == 1)
+    @Test func aLocalDeadlineWaitsForTheAgreedTimeAndLaterCommandsWaitBehindIt() {
+        tell(.unknown(.noQuorum))
+        client.send(Scribe.command(1), after(5_000_000))
+        client.send(Scribe.command(2))
         replica.now += 1_999_999_999
         #expect(cluster.run().isEmpty && !replica.gateway.hasWork && replica.gateway.hasWaitingClients)
-        tell(.available(agreedTime: 1_000))
+        tell(.known(1_000))
         #expect(replica.gateway.hasWork)
-        #expect(cluster.run().count == 2 && cluster.keys == [1, 2, 3])
-    }
-
-    @Test(arguments: [8, 20_000]) func aRefusalComesInItsTurnAndSparesPlainCommands(bytes: Int) throws {
-        tell(.pending(nil))
-        client.send(one)
-        client.send(Scribe.command(2, bytes: bytes), timely)
-        client.send(one)
-        let first = replica.sealAll()
-        replica.now += 2_000_000_000
-        #expect(replica.seal() == nil && client.outcomes().isEmpty)
-        cluster.order(first)
-        let outcomes = cluster.run() + cluster.run()
-        #expect(outcomes.map(\.reply) == [[1, 1], nil, [2, 2]] && outcomes.contains(.refused(.noEnvelopes)))
-        // After one wait in vain, nobody waits.
-        tell(.pending(nil))
-        #expect(client.offer(one, timely) == .noEnvelopes)
-        tell(.available(agreedTime: 1_000))
-        #expect(cluster.ask(one, timely)?.reply == [3, 3])
-    }
-
-    @Test func anOlderMemberHasEnvelopesAndLargeCommandsRefusedAtOnce() {
-        client.send(one, timely)
-        tell(.unavailable)
-        #expect(cluster.run() == [.refused(.noEnvelopes)])
-        #expect(client.offer(one, timely) == .noEnvelopes && client.offer(large(1)) == .noEnvelopes)
-        #expect(cluster.ask(one)?.reply == [1, 1])
+        #expect(cluster.run().count == 2 && cluster.keys == [1, 2])
     }
 
     @Test func onlyALocalDeadlineNeedsTheAgreedTime() {
-        tell(.lacksTime(.noQuorum))
+        tell(.unknown(.noQuorum))
         #expect(cluster.ask(one, timely)?.reply == [1, 1])
         #expect(cluster.ask(one, after(50)) == nil)
         replica.now += 2_000_000_000
@@ -84,7 +58,7 @@ import TriremeRuntime
         for (time, isExecuted) in [(1_030, true), (1_031, false)] as [(UInt64, Bool)] {
             client.send(Scribe.command(1, bytes: bytes), after(50))
             replica.now += 20_000
-            tell(.available(agreedTime: 1_000))
+            tell(.known(1_000))
             cluster.time = time
             #expect(cluster.run().map { $0 != .ruledOut(.expired) } == [isExecuted])
         }
@@ -156,21 +130,6 @@ import TriremeRuntime
             replica.execute(try #require(replica.seal()), slot: slot, time: 1, isOwn: true)
             if slot <= retained { replica.pool.hold(try #require(replica.pool.take(.own)), .repair) }
             for client in clients { outstanding -= client.outcomes().count }
-        }
-    }
-
-    @Test(arguments: [1, 7, 8, 9, 10, 71] as [UInt8]) func aStatusTellsALevelAboveEightOnceEightIsInForce(level: UInt8)
-    {
-        for inForce in [1, 7, 8, 9] as [UInt8] {
-            var (status, memory) = (StatusMessage(), [UInt8](repeating: 0, count: 2_000))
-            (status.knows.level, status.usesRing, status.isLast) = (level, inForce >= 8, inForce >= 8)
-            let read = memory.withUnsafeMutableBytes {
-                var writer = WireWriter($0, level: inForce)
-                status.encode(into: &writer, members: 3)
-                return StatusMessage.decode(writer.bytes, members: 3)
-            }
-            #expect(read?.knows.level == (inForce >= 8 ? level : min(level, 8)))
-            #expect(read?.usesRing == status.usesRing && read?.isLast == status.isLast)
         }
     }
 }

@@ -122,7 +122,7 @@ final class HandReplica {
         (self.lane, self.shape, self.timersPerCall) = (lane, shape, timersPerCall)
         pool = BufferPool(batchBytes: 4_096, own: buffers, receive: 4, reserve: 4)
         gateway = ClientGateway(pool: pool, windowBatches: 8, retainedBuffers: retained, wake: {})
-        gateway.tell(.available(agreedTime: 1), now: now)
+        gateway.tell(.known(1), now: now)
         client = HandClient(gateway)
         notes = (0..<max(1, shape.partitions)).map { _ in Scribe.Notes() }
         restart()

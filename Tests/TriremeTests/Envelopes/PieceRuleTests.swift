@@ -60,7 +60,7 @@ import TriremeRuntime
         #expect(cluster.keys == [2])
     }
 
-    @Test(arguments: [1, 2], [Versions.shapeLevel, Versions.sessionDigestLevel])
+    @Test(arguments: [1, 2], [Versions.sessionDigestLevel - 1, Versions.sessionDigestLevel])
     func theSecondCheckWithoutAPieceDropsACommand(checks: Int, level: UInt8) throws {
         for replica in cluster.replicas { replica.level = level }
         let all = pieces(1)

@@ -209,16 +209,14 @@ extension [FeedEntry<[UInt8]>] {
         }
     }
 
-    @Test(arguments: [8, 9]) func anOlderClusterVersionHasEventsAndNoHolds(level: Int) async throws {
+    @Test(arguments: [8, 9]) func anOlderClusterVersionKeepsNoEventsInItsSnapshot(level: Int) async throws {
         let cluster = TestCluster(members: 1)
-        cluster.configuration.level = level
+        cluster.configuration.storedLevel = level
         let replica = try await start(cluster, 0, format: true)
         try await submit(3, at: replica)
         let events = try await replica.events(after: nil).take(3)
-        let refusal = await failure { try await replica.hold("a", after: nil, atMostBytes: 1) }
-        #expect(refusal?.code == .unsupportedVersion && refusal?.message.contains("version 10") == true)
         let slot = try await replica.snapshot()
-        cluster.configuration.level = nil
+        cluster.configuration.storedLevel = nil
         let upgraded = try await start(cluster, 0)
         let cause = await failure { try await upgraded.events(after: events[1].position).take(1) }?.cause
         let oldest = try #require(cause as? TrimmedFeed).oldest

@@ -236,10 +236,10 @@ import Trireme
             func answer(_: Int) -> Int { counts.count }
         }
         let (cluster, names) = (TestCluster(members: 1), ["\u{1ec7}", "\u{1ec7}a", "e\u{323}\u{302}"])
-        (cluster.configuration.level, cluster.configuration.execution) = (16, execution)
+        (cluster.configuration.storedLevel, cluster.configuration.execution) = (16, execution)
         let old = try await cluster.found(Payees())[0]
         for name in names { try await old.submit(name) }
-        cluster.configuration.level = nil
+        cluster.configuration.storedLevel = nil
         let new = try await cluster.restart(0, as: Payees())
         try await eventually { new.raw.status.level > 16 }
         for name in names { try await new.submit("\u{1ec9}" + name) }

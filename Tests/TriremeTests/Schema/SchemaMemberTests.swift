@@ -98,7 +98,7 @@ import TriremeClient
 
     @Test func aLogFromBeforeTheSchemaReplaysToTheSameState() async throws {
         let cluster = TestCluster()
-        cluster.configuration.level = 12
+        cluster.configuration.storedLevel = 12
         for id in 0..<3 { try await cluster.start(id, format: true, service: Tills.First()) }
         _ = try await cluster.replicas[0]!.submit(Wire().encode(Grown.Command.book(account: 7, cents: 100, .eur)))
         for command in additions {
@@ -107,7 +107,7 @@ import TriremeClient
         let early = await thrown { try await cluster.restart(0, as: Grown()) }
         #expect(early?.message.contains("adopted no schema yet") == true)
 
-        cluster.configuration.level = nil
+        cluster.configuration.storedLevel = nil
         for id in 0..<3 { try await cluster.restart(id, as: Tills.First()) }
         try await cluster.awaitEdition(1)
         // One remembers the first schema, and the other learns it only after those commands.
@@ -157,9 +157,9 @@ import TriremeClient
 
     @Test func aCaseThatTheFirstSchemaRetiresWasValidBeforeIt() async throws {
         let cluster = TestCluster(members: 1)
-        cluster.configuration.level = 12
+        cluster.configuration.storedLevel = 12
         try await cluster.start(0, format: true, service: Tills.Counting<Tills.First.Command>()).submit(.reset)
-        cluster.configuration.level = nil
+        cluster.configuration.storedLevel = nil
         for _ in 0..<2 {
             #expect(try await cluster.restart(0, as: Tills.Counting<Tills.Retiring>()).query(0) == 1)
             try await cluster.awaitEdition(1)
@@ -173,7 +173,7 @@ import TriremeClient
             static var edits: [TypeEdit] { [.addedAsZero("memo")] }
         }
         let cluster = TestCluster(members: 1)
-        cluster.configuration.level = 12
+        cluster.configuration.storedLevel = 12
         try await cluster.start(0, format: true, service: Tills.Counting<Plain>()).submit(Plain(memo: "m"))
         let error = await thrown { try await cluster.restart(0, as: Tills.Counting<Declared>()) }
         #expect(error?.message.contains("was always there") == true)
@@ -181,10 +181,10 @@ import TriremeClient
 
     @Test func aReplicaThatHasGuessedWaitsForAnotherMembersState() async throws {
         let cluster = TestCluster()
-        cluster.configuration.level = 12
+        cluster.configuration.storedLevel = 12
         for id in 0..<3 { try await cluster.start(id, format: true, service: Tills.First()) }
         _ = await thrown { try await cluster.replicas[2]!.submit(Wire().encode(additions[0])) }
-        cluster.configuration.level = nil
+        cluster.configuration.storedLevel = nil
         for id in 0..<3 { try await cluster.restart(id, as: Tills.First()) }
         try await cluster.awaitEdition(1)
         // The log says what was decided once a later batch is durable.
@@ -199,12 +199,12 @@ import TriremeClient
 
     @Test func theRightProgramDoesNotKeepTheSnapshotOfARefusedOne() async throws {
         let cluster = TestCluster()
-        cluster.configuration.level = 12
+        cluster.configuration.storedLevel = 12
         for id in 0..<2 { try await cluster.start(id, format: true, service: Tills.First()) }
         let wrong = try await cluster.start(2, format: true, service: Tills.Shaped<Tills.Swapped, Tills.Receipt>())
         try await wrong.submit(.book(cents: 7, account: 500, .eur))
         _ = try await wrong.raw.snapshot()
-        cluster.configuration.level = nil
+        cluster.configuration.storedLevel = nil
         for id in 0..<2 { try await cluster.restart(id, as: Tills.First()) }
         let refused = try await reasonOfEnd {
             try await cluster.restart(2, as: Tills.Shaped<Tills.Swapped, Tills.Receipt>())
@@ -293,10 +293,10 @@ import TriremeClient
             cluster.stop(0)
             for file in ["schema", "service"] { unlink("\(cluster.directory)/0/\(file)") }
         }
-        cluster.configuration.level = 12
+        cluster.configuration.storedLevel = 12
         try await cluster.start(0, format: true, service: Tills.First()).submit(.book(account: 7, cents: 100, .eur))
         _ = await thrown { try await cluster.replicas[0]!.submit(Wire().encode(additions[0])) }
-        cluster.configuration.level = nil
+        cluster.configuration.storedLevel = nil
         let first = try await cluster.restart(0, as: Tills.First())
         try await cluster.awaitEdition(1)
         try await first.submit(.reset)

@@ -25,9 +25,9 @@ struct SlowKeyTests {
             cluster.replicas[0] = replica.raw
             return replica
         }
-        (cluster.configuration.level, cluster.configuration.partitions) = (19, partitions)
+        (cluster.configuration.storedLevel, cluster.configuration.partitions) = (19, partitions)
         try await start(format: true).submit(slow)
-        cluster.configuration.level = nil
+        cluster.configuration.storedLevel = nil
         let replica = try await start()
         try await eventually { replica.raw.status.level >= 20 }
         #expect(await thrown { try await replica.submit(slow) }?.message.contains("64 combining marks") == true)

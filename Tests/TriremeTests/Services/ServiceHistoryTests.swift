@@ -108,7 +108,7 @@ private struct Market<Command: Release, Since: Release>: TransactionalService {
 
     @Test func deletingTheRecordAsAdvisedKeepsTheState() async throws {
         let cluster = TestCluster(members: 1)
-        cluster.configuration.level = 13
+        cluster.configuration.storedLevel = 13
         let old = try await cluster.start(0, format: true, service: Shop<First>())
         try await old.submit(.buy(seat: 1, price: 2))
         _ = try await old.raw.snapshot()

@@ -145,7 +145,7 @@ import Trireme
     @Test func anEventThatDoesNotDecodeIsAnErrorAndNoGap() async throws {
         let cluster = TestCluster(members: 1)
         // With a schema, no such program would start.
-        cluster.configuration.level = 13
+        cluster.configuration.storedLevel = 13
         let former = try await cluster.start(0, format: true, service: Terse())
         try await former.openSession().submit(true)
         _ = try await former.raw.snapshot()

@@ -163,8 +163,6 @@ extension MergedFeed<[UInt8]> {
 
     @Test func aHostWithOtherRangesOpensNothingAndReachesNobody() async throws {
         let cluster = try Hosts(2, shards: [[0], [0], [0]], durability: .disk)
-        // So the files alone describe the shards.
-        cluster.configuration.level = 13
         let founded = cluster.configuration
         try await cluster.start(0, format: true).count(in: 1)
         (cluster.configuration.shards[1].ranges, cluster.configuration.shards[2].ranges) = (

@@ -23,7 +23,7 @@ extension Node {
         if !sent.contains(number) { sent.append(number) }
     }
     private func send(_ kind: DatagramKind, to: MemberSet, _ fill: (inout WireWriter) -> Void) {
-        send(vocabulary.message(kind, from: id, to: to, level: bounds.level, fill))
+        send(vocabulary.message(kind, from: id, to: to, fill))
     }
 
     func send(_ batch: BatchDescriptor) {
@@ -113,8 +113,7 @@ extension Node {
         if bounds.hasReads { (said.echoes, said.highestVoted) = (status.echoes, status.highestVoted) }
         if bounds.hasChanges { (said.width, said.executedSlot) = (status.width, status.executedSlot) }
         if countsStatuses { reader.statusCounter = status.number.counter }
-        let level = max(bounds.level, bounds.isGathered ? Versions.ringLevel : 1)
-        var message = vocabulary.message(.status, from: id, to: others, level: level) {
+        var message = vocabulary.message(.status, from: id, to: others) {
             said.encode(into: &$0, members: bounds.founders)
         }
         (message.status, message.asksForEchoes) = (said.number, reader.asks)

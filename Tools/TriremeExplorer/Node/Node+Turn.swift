@@ -217,7 +217,7 @@ extension Node {
         let before = core.lanes.position(id, generation, sealed - 1)?.digest ?? 0
         batch.digest = BatchDescriptor.chain(before, checksum: name, payloadBytes: 64)
         // Two lanes share a due time, and some clocks reach it only in the next ballot. A lane's third batch has none.
-        if bounds.rounds.areNew, core.election.currentBallot.kind == .fast, sealed != 3 {
+        if core.election.currentBallot.kind == .fast, sealed != 3 {
             batch.due = BatchDue(time: wallClock - UInt64(id.rawValue % 2) + sealed - 1, sealedAt: wallClock)
         }
         send(batch)

@@ -109,7 +109,7 @@ final class Node {
             core.walk(&walk)
         }
         if snapshotSlot > 0 { core.recover(snapshotSlot: snapshotSlot, cut: snapshotCut) }
-        core.recover(.versions(Versions(level: bounds.level, machine: 1)))
+        core.recover(.versions(.base))
         for place in log.indices.dropFirst(retention.first) {
             switch record(place) {
             case .batch(let batch): _ = core.recover(batch)

@@ -68,11 +68,11 @@ final class Vocabulary {
 
     /// The message that `fill` encodes, as it goes over the wire.
     func message(
-        _ kind: DatagramKind, from: ReplicaID, to: MemberSet, level: UInt8 = 1, _ fill: (inout WireWriter) -> Void
+        _ kind: DatagramKind, from: ReplicaID, to: MemberSet, _ fill: (inout WireWriter) -> Void
     ) -> Message {
         let room = UnsafeMutableRawBufferPointer.allocate(byteCount: Limits.controlBodyBytes, alignment: 16)
         defer { room.deallocate() }
-        var writer = WireWriter(room, level: level)
+        var writer = WireWriter(room)
         fill(&writer)
         return Message(kind: kind, from: from, to: to, body: [UInt8](writer.bytes))
     }

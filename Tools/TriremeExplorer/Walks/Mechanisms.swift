@@ -56,7 +56,7 @@ package struct Mechanism: Sendable {
         Mechanism("snapshots") { $0.allow(.snapshot, 3...3) },
         Mechanism("reads") { $0.hasReads = true },
         Mechanism("changes of members, roles and quorums") { $0.hasChanges = true },
-        Mechanism("due times and turns", forms: [{ $0.rounds = $0.rounds.newer }, { _ in }]),
+        Mechanism("turns", forms: [{ $0.rounds = $0.rounds == .classic ? .rotating : .all }, { _ in }]),
         Mechanism("short votes") { $0.hasShortVotes = true },
     ]
     /// So many consecutive seeds have each combination once.

@@ -23,7 +23,7 @@ struct Tension {
             case .forgottenVote: bounds.budget[.loss] > 0
             // The candidate has to wait for more promises than it takes to show a decision.
             case .stalePromise:
-                bounds.budget[.loss] > 0 && bounds.quorums.phase1 > bounds.quorums.classic && !bounds.rounds.areAllFast
+                bounds.budget[.loss] > 0 && bounds.quorums.phase1 > bounds.quorums.classic && bounds.rounds != .fast
             case .emptyDisks: bounds.emptyDisks > 0
             case .snapshots: bounds.budget[.snapshot] > 0
             case .unawareQuorum: bounds.hasReads

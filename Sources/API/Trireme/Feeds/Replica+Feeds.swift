@@ -45,7 +45,7 @@ extension Replica {
     ///   - position: `nil`: before the cluster's very first entry.
     ///   - bound: up to ``Configuration/Feeds/holdBytes``. If more follows the position, the oldest entries are dropped.
     ///   - timeout: how long to wait for the order; `nil`: as long as it takes.
-    /// - Throws: `invalidArgument`; `wrongCluster`; `unsupportedVersion` while a member runs an older release; or as
+    /// - Throws: `invalidArgument`; `wrongCluster`;  or as
     ///   ``submit(_:id:deadline:durability:whenFull:timeout:)``.
     public func hold(
         _ name: String, of kind: FeedKind = .events, after position: FeedPosition?, atMostBytes bound: Int,
@@ -74,7 +74,7 @@ extension Replica {
 
     /// Orders empty batches until the feeds have passed a time beyond this one, or the task is cancelled. It waits while the cluster cannot order.
     ///
-    /// - Throws: `stopped`, `unsupportedVersion`.
+    /// - Throws: `stopped`.
     package func advanceFeeds(beyond time: UInt64) async throws(TriremeError) {
         try await host.feeds.nudge.advance(self, beyond: time)
     }
@@ -108,11 +108,11 @@ extension Replica {
         guard position.slot <= slot else { throw .unreached(position, slot: slot) }
     }
 
-    /// Returns when this replica has executed all that was acknowledged before, or at once where the cluster version has no holds.
+    /// Returns when this replica has executed all that was acknowledged before.
     package func catchUpWithHolds(timeout: Duration? = nil) async throws(TriremeError) {
         for attempt in 1... {
             do {
-                _ = try await submitHoldControl(.nothing, timeout: timeout)
+                _ = try await submit(control: HoldControl.nothing.bytes, for: nil, timeout: timeout)
                 return
             } catch {
                 // A snapshot may have skipped it.
@@ -123,34 +123,13 @@ extension Replica {
 
     /// Returns the hold as the control has left it.
     func order(_ control: HoldControl, timeout: Duration?) async throws(TriremeError) -> FeedHold {
-        var answer = try await submitHoldControl(control, timeout: timeout)
-        if answer == nil, await awaitsFeedLevel(atMost: timeout) {
-            answer = try await submitHoldControl(control, timeout: timeout)
+        let reply: [UInt8] = try await submit(control: control.bytes, for: nil, timeout: timeout).reply
+        guard let answer = HoldControl.Reply(reply) else {
+            throw TriremeError(.internal, "the reply to a hold is malformed")
         }
-        guard let answer else { throw .noHolds }
         guard answer.outcome == .done else { throw TriremeError(answer.outcome, of: control.hold) }
         var hold = control.hold
         hold.place = answer.place
         return FeedHold(hold, at: self)
-    }
-    /// `nil` where the cluster version has no holds.
-    private func submitHoldControl(_ control: HoldControl, timeout: Duration?) async throws(TriremeError)
-        -> HoldControl.Reply?
-    {
-        do {
-            return HoldControl.Reply(try await submit(control: control.bytes, for: nil, timeout: timeout).reply)
-        } catch {
-            // Cluster version 9 orders the control, and every replica refuses it as malformed.
-            guard error.code == .unsupportedVersion || error.code == .internal else { throw error }
-            return nil
-        }
-    }
-    /// The last member of an upgrade may have started a moment ago. Below the cluster version of sessions the gateway has waited already.
-    private func awaitsFeedLevel(atMost timeout: Duration?) async -> Bool {
-        let deadline = ContinuousClock.now + min(timeout ?? .seconds(2), .seconds(2))
-        while board.report.versions.level == Versions.envelopeLevel, ContinuousClock.now < deadline {
-            guard (try? await Task.sleep(for: .milliseconds(10))) != nil else { break }
-        }
-        return board.report.versions.level >= Versions.feedLevel
     }
 }

@@ -62,10 +62,6 @@ extension TriremeError {
                 + "formatted again under its old ID, begin without one")
     }
 
-    static let noHolds = TriremeError(
-        .unsupportedVersion,
-        "holds need cluster version \(Versions.feedLevel): run this release on every member, without the setting \"level\""
-    )
     static func holdName(bytes: Int) -> TriremeError {
         TriremeError(.invalidArgument, "the hold's name has \(bytes) bytes; it must have 1 to \(Hold.nameBytesMaximum)")
     }

@@ -44,10 +44,6 @@ final class StateFileThreads: Sendable {
                 "execution is \"fused\", and a state machine with files may wait for its disk: leave that setting out"
             ),
             (
-                configuration.level ?? .max < Versions.fileLevel,
-                "level is \(configuration.level ?? 0), and a state machine with files needs cluster version \(Versions.fileLevel): leave that setting out"
-            ),
-            (
                 machine.types != nil,
                 "a typed service keeps its state in memory, and this one has stateFiles: write a raw state machine"
             ),

@@ -7,7 +7,7 @@ extension Client {
     /// After `outcomeUnknown`, `unavailable`, `stopped`, `diskFull` or `damagedLog`, submit it again with the same number, here or at another
     /// replica. If a copy was executed, the retry gets that one's reply and position.
     ///
-    /// - Throws: as ``submit(_:tag:)-(RawSpan,_)``. ``TriremeError/Code/unsupportedVersion`` while a member runs an older release,
+    /// - Throws: as ``submit(_:tag:)-(RawSpan,_)``.
     ///   ``TriremeError/Code/wrongCluster`` for another cluster's session, ``TriremeError/Code/invalidArgument`` for a number out of the window.
     ///
     /// Cost: 20 bytes more, and 8 for a deadline. Commands in a row share them if they have one session and deadline, and their numbers count up.
@@ -102,12 +102,7 @@ extension Client {
         _ commands: UnsafeRawBufferPointer, each length: Int, id: CommandID?, deadline: Deadline?, from user: UserMark?
     ) throws(TriremeError) -> Int {
         var envelope = try Envelope(id, deadline, in: cluster)
-        if let user {
-            guard let takesUsers = port.takesUsers else {
-                throw TriremeError(.unavailable, "this replica does not know the cluster version yet: try again")
-            }
-            envelope.user = takesUsers ? user : nil
-        }
+        envelope.user = user
         guard length > 0 else {
             try submit(commands, envelope, tag: 0)
             return 1

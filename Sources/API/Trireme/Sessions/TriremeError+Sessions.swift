@@ -37,17 +37,6 @@ extension TriremeError {
         "the session's oldest request is \(Limits.sessionWindow) commands back: release prepared requests once they have their outcome"
     )
 
-    private static let upgrade =
-        "cluster version \(Versions.envelopeLevel): run this release on every member, without the setting \"level\""
-    static let noEnvelopes = TriremeError(
-        .unsupportedVersion, "sessions, deadlines and commands that are larger than a batch need \(upgrade)")
-    static func needsPieces(bytes: Int, batchedBytes: Int) -> TriremeError {
-        TriremeError(
-            .commandTooLarge,
-            "a command of \(bytes) bytes was submitted; one batch holds at most \(batchedBytes), and larger commands need \(upgrade)"
-        )
-    }
-
     static func foreignSession(_ session: SessionID, here: ClusterID) -> TriremeError {
         TriremeError(
             .wrongCluster,

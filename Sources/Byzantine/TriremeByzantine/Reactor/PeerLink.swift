@@ -33,8 +33,6 @@ final class PeerLink {
         (self.peer, me, other) = (peer, options.origin.me, ReplicaID(1 - options.origin.me.index))
         network = try UDPNetwork(
             ring: ring, options: options, boot: .random(in: 1 ... .max), now: trm_monotonic_nanoseconds())
-        // A fixed version, so that a later release still speaks with this one.
-        network.level = Versions.receiptLevel
         while let number = incoming.take() { network.provide(buffer: number, at: incoming[number]) }
     }
 

@@ -74,7 +74,6 @@ extension WireWriter {
         precondition(isWide || !address.isV6, "an IPv6 address does not fit 4 bytes")
         put(address.low)
         guard isWide else { return }
-        raise(to: Versions.wideAddressLevel)
         put(address.middle)
         put(address.high)
     }

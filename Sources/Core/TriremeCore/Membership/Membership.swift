@@ -80,14 +80,6 @@ private enum Form: UInt8 {
         let hasArrivals = (0..<Limits.members).contains { membership.seats[$0].arrival.wasAdded }
         self = membership.shape == nil ? .founding : hasArrivals ? .withArrivals : .shaped
     }
-
-    var level: UInt8 {
-        switch self {
-        case .founding: Versions.membershipLevel
-        case .shaped: Versions.shapeLevel
-        case .withArrivals: Versions.learnerLevel
-        }
-    }
 }
 
 extension WireWriter {
@@ -101,7 +93,6 @@ extension WireWriter {
     /// Writes all but the slot.
     public mutating func put(_ membership: @_addressable Membership, members founders: Int) {
         let form = Form(membership)
-        raise(to: form.level)
         let width = membership.width(founders: founders)
         put(membership.epoch)
         put(UInt8(founders))

@@ -28,7 +28,7 @@ extension ReplicaCore {
 
     /// A learner can open no round. It asks the sequencer, or another acceptor where the sequencer's own seat is to change.
     private mutating func passWishOn(into effects: inout Effects) {
-        guard let wish = epochs.wish.take(), versions.level >= Versions.learnerLevel else { return }
+        guard let wish = epochs.wish.take() else { return }
         var able = voters
         if case .seat(let change) = wish { able.remove(change.member) }
         guard let asked = able.first(where: { $0 == sequencer }) ?? able.member(after: me) else { return }
@@ -44,8 +44,8 @@ extension ReplicaCore {
         epochs.take(request, isPassedOn: true, now: now)
     }
 
-    /// Whether all programs understand the entry, and this replica may propose it.
-    private var mayChangeMembers: Bool { mayPromise && versions.level >= Versions.membershipLevel }
+    /// Whether this replica may propose the entry.
+    private var mayChangeMembers: Bool { mayPromise && hasBaseLevel }
 
     /// Works out what this sequencer proposes for the members.
     mutating func considerMembers() {
@@ -56,7 +56,7 @@ extension ReplicaCore {
         guard membership.isLatest else { return }
         var next = epochs.current
         (next.epoch, next.slot) = (epoch + 1, 0)
-        if versions.level >= Versions.shapeLevel, reshape(&next) {
+        if reshape(&next) {
             (epochs.proposal, epochs.proposes) = (next, true)
             return
         }
@@ -105,7 +105,7 @@ extension ReplicaCore {
             let quorums = quorumCache.quorums(of: shape), quorums.isPhase1(able), quorums.isClassic(able)
         else { return false }
         next.shape = shape
-        if change.action == .add, versions.level >= Versions.learnerLevel {
+        if change.action == .add {
             let isUsed = next.seats[change.member.index].since > .zero
             next.seats[change.member.index].arrival =
                 isUsed ? .addedAgain(at: clock.time ?? executor.cut.timestamp) : .added
@@ -128,11 +128,7 @@ extension ReplicaCore {
         // The status of an earlier incarnation does not tell which one was readmitted last ◆.
         guard peers[member.index].isStatusCurrent else { return false }
         guard !membership.acceptors.contains(member) else { return voters.contains(member) }
-        // A learner of an earlier release echoes nothing.
-        let echoes = status.echo(of: me).counter > 0
-        guard
-            echoes ? isHeard(by: member, within: timeouts.absence) : status.pointee.knows.level < Versions.learnerLevel
-        else { return false }
+        guard status.echo(of: me).counter > 0, isHeard(by: member, within: timeouts.absence) else { return false }
         return isPresent(member) && recalling.answered.contains(member)
             && status.pointee.executedSlot >= epochs.current.slot && status.pointee.epoch == epoch
             && !status.pointee.flags.contains(.hasForgotten)

@@ -52,8 +52,6 @@ extension ReplicaCore {
     mutating func received(_ prepare: Prepare, from: ReplicaID, into effects: inout Effects) {
         guard prepare.ballot.owner == from, prepare.ballot.epoch == epoch, mayPromise else { return }
         guard isLatest(prepare.start, of: from) else { return }
-        // The candidate knows that the level is in force, and would refuse a promise below it.
-        if prepare.start > .zero { learner.versions.join(Versions(level: Versions.incarnationLevel, machine: 1)) }
         guard prepare.ballot >= acceptor.promise else {
             effects.add(.immediate(.reject(Reject(ballot: prepare.ballot, promise: acceptor.promise)), .one(from)))
             return

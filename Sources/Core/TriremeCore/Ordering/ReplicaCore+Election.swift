@@ -120,7 +120,6 @@ extension ReplicaCore {
         timeouts.update(now: now, sequencer: election.currentBallot.owner, membership: membership, isIdle: rest.isIdle)
         let isReportDue =
             placement.measure(timeouts, membership: membership, now: now) && recalling.isProven
-            && versions.level >= Versions.placementLevel
         if isReportDue { effects.add(.immediate(.measurements, .all)) }
         reviewLeads(isReportDue: isReportDue, into: &effects)
         recall(into: &effects)

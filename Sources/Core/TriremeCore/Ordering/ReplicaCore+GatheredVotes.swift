@@ -10,7 +10,7 @@ extension ReplicaCore {
     }
     /// Whether this replica's votes go to the sequencer first. In a fast or rotating round, and while anybody is suspected, all need them at once.
     private var gathersVotes: Bool {
-        configuration.gathersVotes && versions.level >= Versions.ringLevel && election.role == .follower
+        configuration.gathersVotes && election.role == .follower
             && !isSuspecting && !fast.isInUse && !election.isRotating && sequencer != nil
     }
 
@@ -23,9 +23,9 @@ extension ReplicaCore {
 
     // MARK: Lone batches
 
-    /// The sequencer, while it orders a steady classic round in which lone batches are known.
+    /// The sequencer, while it orders a steady classic round .
     public var loneSequencer: ReplicaID? {
-        guard versions.level >= Versions.loneLevel, election.calmUntil != 0 || isSteady,
+        guard election.calmUntil != 0 || isSteady,
             election.currentBallot.kind == .classic,
             !election.isRotating,
             !fast.isInUse, !configuration.gathersVotes, fullLinkWait == 0, !lanes.hasLost
@@ -106,7 +106,7 @@ extension ReplicaCore {
 
     /// Whether some member may depend on the votes that this sequencer passes on.
     var passesVotes: Bool {
-        configuration.gathersVotes || versions.level >= Versions.loneLevel && paired != membership.others
+        configuration.gathersVotes || paired != membership.others
     }
 
     /// What members have told of votes in its ballot up to the commit index. Only what their present starts told: an earlier start's vote may

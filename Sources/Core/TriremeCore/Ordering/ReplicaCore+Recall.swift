@@ -165,7 +165,7 @@ extension ReplicaCore {
         peers[from.index].learn(start: recall.generation, members: width)
         if recall.epoch < epoch, epochs.current.shape != nil { effects.add(.immediate(.members, .one(from))) }
         effects.add(.immediate(.memory(of: from, asked: recall.generation), .one(from)))
-        if versions.level >= Versions.clockLevel { tellClock(to: .one(from), into: &effects) }
+        tellClock(to: .one(from), into: &effects)
     }
 
     public func encodeMemory(of member: ReplicaID, asked: Generation, into w: inout WireWriter) {
@@ -207,8 +207,8 @@ extension ReplicaCore {
         learn(memory.starts)
         let answerer = memory.starts[from.index]
         guard answerer == .zero || isLatest(answerer, of: from) else { return }
-        // A member that has yet to learn the cluster version cannot say whether it heard this before the last readmission. It is asked again.
-        let isVague = answerer == .zero && versions.level >= Versions.incarnationLevel && readmittedAs > .zero
+        // A member of release 0.9.0 that has yet to learn the cluster version cannot say whether it heard this before the last readmission. It is asked again.
+        let isVague = answerer == .zero && readmittedAs > .zero
         guard !isVague || recalling.mayHaveLostVows || lost(memory) == nil else { return }
         peers[from.index].answeredAs = answerer
         recalling.answered.insert(from)
@@ -274,9 +274,9 @@ extension ReplicaCore {
         }
     }
 
-    /// Whether a message that names `start` as its sender's incarnation counts ◆. Below their level, messages name zero.
+    /// Whether a message that names `start` as its sender's incarnation counts ◆. Release 0.9.0 names zero until it has learnt the cluster version.
     func isLatest(_ start: Generation, of member: ReplicaID) -> Bool {
-        start == .zero ? versions.level < Versions.incarnationLevel : start >= peers[member.index].startedAs
+        start > .zero && start >= peers[member.index].startedAs
     }
 
     /// Whether `start`, which a member knows as this replica's latest incarnation, is later than this one. Then this one ends ◆.

@@ -71,7 +71,7 @@ extension ReplicaCore {
 
     /// Among the votes of the promises may be one for other members. The picks for later slots are discarded then ◆.
     private mutating func findLastSlot() {
-        guard versions.level >= Versions.membershipLevel, learner.commitIndex < candidacy.highestVoted else { return }
+        guard learner.commitIndex < candidacy.highestVoted else { return }
         for slot in learner.commitIndex + 1...candidacy.highestVoted
         where endsEpoch(candidacy.pick(slot, membership).entry) {
             sequencing.lastSlot = slot
@@ -143,7 +143,7 @@ extension ReplicaCore {
     /// it suspects the sequencer, and reads that count on it wait.
     mutating func coverLeftVotes(into effects: inout Effects) {
         guard election.role == .sequencer, election.currentBallot.kind == .classic, !election.isRotating,
-            sequencing.nextSlot > candidacy.highestVoted, versions.level >= Versions.rotationLevel
+            sequencing.nextSlot > candidacy.highestVoted
         else { return }
         var highest: UInt64 = 0
         for member in membership.otherAcceptors where status(of: member).pointee.epoch == epoch {

@@ -1,8 +1,12 @@
 // Raising what the cluster speaks and executes, once all members know it (PROTOCOL §10).
 
 extension ReplicaCore {
-    /// What is in force at least, as far as this replica knows. It writes its messages in this level.
+    /// What is in force at least, as far as this replica knows.
     public var versions: Versions { learner.versions }
+    /// Whether the order has reached ``Versions/baseLevel``. A batch or a members entry that got an earlier slot would run under older rules ◆.
+    public var hasBaseLevel: Bool { learner.versions.level >= base.level }
+    /// Only tests offer less than the base level. They write the data of an older release that way.
+    private var base: Versions { Versions(level: min(Versions.baseLevel, configuration.offers.level), machine: 1) }
 
     /// What this replica lets come into force.
     public var offers: Versions {
@@ -31,11 +35,19 @@ extension ReplicaCore {
         learner.notedVersions.covers(inForce) && learner.versionsIndex <= durable
     }
 
-    /// What this sequencer has to propose, if all members know more than is in force. A member that is not heard holds it back: it may
-    /// come back with an older program ◆.
+    /// What this sequencer has to propose. The base level waits for nobody, or old data with a dead member would never serve again.
     var versionsToRaise: Versions? {
-        let inForce = learner.committed.versions
-        guard !inForce.covers(offers), !needsLateFounders else { return nil }
+        var inForce: Versions = learner.committed.versions
+        guard !inForce.covers(offers) else { return nil }
+        var wanted: Versions = offeredByAll ?? base
+        wanted.join(base)
+        wanted.join(inForce)
+        inForce.join(sequencing.versions)
+        return inForce.covers(wanted) ? nil : wanted
+    }
+    /// `nil` while a member is not heard: it may come back with an older program ◆.
+    private var offeredByAll: Versions? {
+        guard !needsLateFounders else { return nil }
         var known = offers
         for member in membership.others {
             let peer = peers + member.index
@@ -50,13 +62,9 @@ extension ReplicaCore {
             else { return nil }
             known.meet(peer.pointee.status.knows)
         }
-        // At level 1 nobody tells of the state machine.
-        if known.level == 1 { known.machine = 1 }
         // Only witnesses were heard, and they accept any.
         if configuration.isWitness, known.machine == .max { known.machine = 1 }
-        if max(known.level, inForce.level) < Versions.compressionLevel { known.compresses = false }
-        known.join(inForce)
-        return known == inForce || known == sequencing.versions ? nil : known
+        return known
     }
 
     /// Longer than a round trip to any site. But waiting batches must not make the sequencer look stuck.
@@ -71,7 +79,7 @@ extension ReplicaCore {
     private var isLearningOverdue: Bool {
         now - learner.lastCommitAt > (now - sequencing.beganAt > founderWait ? timeouts.stuck / 4 : founderWait)
     }
-    /// Until it has seen the cluster version rise, every recent release tells the same. Anything else is its real limit ◆.
+    /// Until it has seen the cluster version rise, release 0.9.0 tells too little. Anything else is its real limit ◆.
     private func hasToldLimit(_ member: ReplicaID) -> Bool {
         let told = status(of: member)
         return peers[member.index].heardAt > 0
@@ -90,12 +98,11 @@ extension ReplicaCore {
 
     /// This cluster has never ordered a command, though it may have begun with a backup. A member that is late then has no say in the versions.
     var isFounding: Bool { learner.committed.isEmpty && sequencing.lastCut.isEmpty }
-    /// Whether the first cut waits, so that no command sees older versions than all founders have. A member tells its state machine's
-    /// version, and levels above ``Versions/shortLevelMaximum``, once it knows that the level has risen.
+    /// Whether the first cut waits, so that no command sees older versions than all founders have. Release 0.9.0 tells its state machine's
+    /// version once it knows that the level has risen.
     var awaitsFirstVersions: Bool {
         let inForce = learner.committed.versions
-        guard offers.machine > inForce.machine || offers.level > max(inForce.level, Versions.shortLevelMaximum),
-            isFounding,
+        guard offers.machine > inForce.machine || offers.level > inForce.level, isFounding,
             now - sequencing.beganAt < founderWait + timeouts.stuck / 8
                 || now - learner.lastCommitAt <= timeouts.stuck / 4
         else { return false }

@@ -57,14 +57,9 @@ extension ReplicaCore {
             !readmission.answered.contains(from),
             answer.generation >= peers[from.index].startedAs,
             isLatest(answer.starts[from.index], of: from)
-                || isIndispensable && learner.committed.versions.level < Versions.incarnationLevel
         else { return }
         peers[from.index].learn(start: answer.generation, members: width)
         learn(answer.starts)
-        // The member would refuse a prepare below that level, and the entry that raised it may be among the open slots.
-        if answer.starts[from.index] > .zero {
-            learner.versions.join(Versions(level: Versions.incarnationLevel, machine: 1))
-        }
         switch (readmission.step, answer.asked.question) {
         case (.closing, .close):
             readmission.starts[from.index] = answer.generation

@@ -169,10 +169,10 @@ public struct AgreedClock: Sendable {
     /// - Parameters:
     ///   - orderTime: the time of the last executed slot; 0 where there is none.
     ///   - members: those whose clocks count.
-    ///   - partners: members that are heard and exchange readings; `nil` where this replica does not.
+    ///   - partners: members that are heard and exchange readings.
     ///   - mayStampAlone: whether one clock will do while no other one is known.
-    public mutating func review(orderTime: UInt64, members: MemberSet, partners: MemberSet?, mayStampAlone: Bool) {
-        guard intervalNanoseconds > 0, let partners else {
+    public mutating func review(orderTime: UInt64, members: MemberSet, partners: MemberSet, mayStampAlone: Bool) {
+        guard intervalNanoseconds > 0 else {
             (isAlone, isInDoubt, lead) = (true, false, nil)
             return
         }

@@ -5,13 +5,10 @@ public struct WireWriter: ~Copyable {
     public let base: UnsafeMutableRawPointer
     public let capacity: Int
     public private(set) var count = 0
-    /// The lowest level whose programs can read what was written so far (PROTOCOL §10).
-    public private(set) var level: UInt8
 
-    public init(_ buffer: UnsafeMutableRawBufferPointer, level: UInt8 = 1) {
+    public init(_ buffer: UnsafeMutableRawBufferPointer) {
         base = buffer.baseAddress!
         capacity = buffer.count
-        self.level = level
     }
     public var remaining: Int { capacity - count }
     public var bytes: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: base, count: count) }
@@ -30,12 +27,11 @@ public struct WireWriter: ~Copyable {
     /// A writer for the room that is left, to append many fields. It stays in registers. One that was handed in is read again after each
     /// field, since for all that the compiler knows, the field was stored into it.
     @inline(__always) func rest() -> WireWriter {
-        WireWriter(UnsafeMutableRawBufferPointer(start: base + count, count: remaining), level: level)
+        WireWriter(UnsafeMutableRawBufferPointer(start: base + count, count: remaining))
     }
     /// Goes on after what ``rest()`` has written.
     @inline(__always) mutating func resume(after rest: consuming WireWriter) {
         count += rest.count
-        level = rest.level
     }
     @inline(__always) public mutating func put(_ ballot: Ballot) {
         put(ballot.epoch)
@@ -55,12 +51,10 @@ public struct WireWriter: ~Copyable {
     /// - Parameter members: the founders. A cut with more lanes states their number in the upper half of its first byte.
     public mutating func put(_ entry: @_addressable Entry, members: Int) {
         let width = entry.width(atLeast: members)
-        if width > members { raise(to: Versions.shapeLevel) }
         put(entry.kind.rawValue | (width > members ? UInt8(width) << 4 : 0))
         switch entry.kind {
         case .nothing: break
         case .configuration:
-            raise(to: max(2, entry.versions.level))
             put(entry.versions)
         case .members: put(entry.membership(at: 0), members: members)
         case .cut:
@@ -69,8 +63,6 @@ public struct WireWriter: ~Copyable {
             for lane in 0..<width { put(entry.storage[lane]) }
         }
     }
-    /// Programs of lower levels cannot read what follows.
-    mutating func raise(to lowest: UInt8) { level = max(level, lowest) }
     /// Most bytes of one entry of `members` lanes.
     public static func entryBytes(members: Int) -> Int { 1 + 8 + 4 + members * 24 }
     public static func bytes(of entry: @_addressable Entry, members: Int) -> Int {

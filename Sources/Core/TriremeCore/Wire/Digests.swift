@@ -46,7 +46,7 @@ public struct Digests: Sendable {
         }
         w.put(latest.slot)
         w.put(latest.value)
-        guard w.level >= Versions.eventDigestLevel, let origin else { return }
+        guard let origin else { return }
         w.put(origin.slot)
         w.put(UInt8(origin.isCopy ? 1 : 0))
         for index in checkpoints.indices { w.put(checkpoints[index].events) }

@@ -17,7 +17,6 @@ public struct LatestStarts: Sendable {
 
     /// Writes those of the founders.
     func encode(into w: inout WireWriter, members: Int) {
-        guard w.level >= Versions.incarnationLevel else { return }
         for member in 0..<members { w.put(starts[member].rawValue) }
     }
     static func decode(_ r: inout WireReader, members: Int) -> LatestStarts {

@@ -66,7 +66,6 @@ public struct Memory: Sendable {
     public func encode(into w: inout WireWriter, members: Int) {
         let held = (members..<Limits.members).last { !durable[$0].isEmpty }.map { $0 + 1 } ?? members
         let width = starts.width(atLeast: held)
-        if width > members { w.raise(to: Versions.shapeLevel) }
         w.put(asker.rawValue)
         w.put(asked.rawValue)
         w.put(epoch)

@@ -14,7 +14,7 @@ public struct Prepare: Equatable, Sendable {
     public func encode(into w: inout WireWriter) {
         w.put(ballot)
         w.put(from)
-        if w.level >= Versions.incarnationLevel { w.put(start.rawValue) }
+        w.put(start.rawValue)
     }
     public static func decode(_ bytes: UnsafeRawBufferPointer) -> Prepare? {
         var r = WireReader(bytes)
@@ -120,7 +120,6 @@ public struct PromiseStarts: Equatable, Sendable {
         self.candidate = candidate
     }
     public func encode(into w: inout WireWriter) {
-        guard w.level >= Versions.incarnationLevel else { return }
         w.put(acceptor.rawValue)
         w.put(candidate.rawValue)
     }

@@ -63,7 +63,6 @@ public struct ReadmitAnswer: Sendable {
     }
     public func encode(into w: inout WireWriter, members: Int) {
         let width = starts.width(atLeast: members)
-        if width > members { w.raise(to: Versions.shapeLevel) }
         w.put(asker.rawValue)
         asked.encode(into: &w)
         w.put(generation.rawValue)

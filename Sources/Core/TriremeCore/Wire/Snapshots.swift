@@ -100,8 +100,8 @@ public struct SnapshotOffer: Equatable, Sendable {
         w.put(blockBytes)
         w.put(checksum)
         w.put(Entry(cut), members: members)
-        if w.level > 1 { w.put(cut.versions) }
-        guard w.level >= Versions.digestLevel, let digest else { return }
+        w.put(cut.versions)
+        guard let digest else { return }
         w.put(digest)
         self.members?.encode(into: &w)
     }

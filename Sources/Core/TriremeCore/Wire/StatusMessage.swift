@@ -122,13 +122,13 @@ public struct StatusMessage: Sendable {
     public var usesRing = false
     /// This is the last status of its sender's incarnation.
     public var isLast = false
-    /// The sender has no work, and its heartbeats may become rare (PROTOCOL §15, rest). An earlier release passes over it, and nobody rests then.
+    /// The sender has no work, and its heartbeats may become rare (PROTOCOL §15, rest).
     public var isIdle: Bool = false
-    /// The others then wait with their own (PROTOCOL §8). An earlier release passes over it.
+    /// The others then wait with their own (PROTOCOL §8).
     public var writesLargeSnapshot: Bool = false
-    /// The sender still copies kept events (PROTOCOL §17). An earlier release passes over it.
+    /// The sender still copies kept events (PROTOCOL §17).
     public var copiesFeeds: Bool = false
-    /// A joiner may begin with the sender's snapshot (PROTOCOL §8). An earlier release passes over it.
+    /// A joiner may begin with the sender's snapshot (PROTOCOL §8).
     public var hasSnapshot: Bool = false
     /// The sender waits for the decisions of lone batches too (PROTOCOL §4).
     public var wantsVotes: Bool = false
@@ -146,10 +146,9 @@ public struct StatusMessage: Sendable {
 
     /// - Parameter members: the founders. Further lanes come last.
     @_addressableSelf public func encode(into w: inout WireWriter, members: Int) {
-        if width > members { w.raise(to: Versions.shapeLevel) }
         let lanes = max(members, width)
         let isPacked =
-            lanes >= PackedStatus.leastMembers && w.level >= Versions.packedStatusLevel
+            lanes >= PackedStatus.leastMembers
             && encodePacked(into: &w, lanes: lanes)
         if !isPacked {
             var rest = w.rest()
@@ -157,21 +156,14 @@ public struct StatusMessage: Sendable {
             w.resume(after: rest)
         }
         marks.encode(into: &w)
-        if w.level > 1 { w.put(knows.machine) }
-        if w.level >= Versions.ringLevel {
-            let beyond =
-                w.level >= Versions.shortLevelMaximum ? knows.level - min(knows.level, Versions.shortLevelMaximum) : 0
-            w.put(UInt8(usesRing ? 1 : 0) | (isLast && w.level >= Versions.placementLevel ? 2 : 0) | beyond << 2)
-            w.put(passedVotes.voters.bits)
-            w.put(passedVotes.slots)
-            w.put(passedVotes.starts)
-        }
+        w.put(knows.machine)
+        let beyond = knows.level - min(knows.level, Versions.shortLevelMaximum)
+        w.put(UInt8(usesRing ? 1 : 0) | (isLast ? 2 : 0) | beyond << 2)
+        w.put(passedVotes.voters.bits)
+        w.put(passedVotes.slots)
+        w.put(passedVotes.starts)
         // Capabilities, one bit each. A sender that offers none leaves the byte out, unless lanes follow.
-        if case let bits = capabilities, bits != 0, w.level >= Versions.compressionLevel {
-            w.put(bits)
-        } else if width > members {
-            w.put(UInt8(0))
-        }
+        if case let bits = capabilities, bits != 0 || width > members { w.put(bits) }
         for lane in members..<lanes where !isPacked { encode(lane: lane, into: &w) }
     }
 
@@ -199,7 +191,6 @@ public struct StatusMessage: Sendable {
         w.put(number.generation.rawValue)
         w.put(number.counter | mark)
         w.put(epoch)
-        // A program of level 1 passes over bits that it does not know.
         w.put(flags.rawValue | (min(knows.level, Versions.shortLevelMaximum) - 1) << Flags.bits)
     }
 
@@ -268,6 +259,7 @@ public struct StatusMessage: Sendable {
         }
         guard !r.failed else { return false }
         VoteMarks.decode(&r, into: s.pointer(to: \.marks)!)
+        // Release 0.9.0 ends its status early until it has learnt the cluster version.
         if r.hasMore { s.pointee.knows.machine = max(1, r.take()) }
         let way: UInt8 = r.hasMore ? r.take() : 0
         s.pointee.usesRing = way & 1 != 0

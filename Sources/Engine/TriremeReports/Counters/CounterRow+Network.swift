@@ -34,9 +34,7 @@ extension CounterRow {
             $0.network.batchDatagramsReceived &+ $0.network.controlDatagramsReceived &+ $0.network.refused
                 &- $0.network.probesReceived
         },
-        CounterRow("rateAdvicesSent", "Times that this replica told senders a rate, since the link to it was full.") {
-            $0.network.advicesSent
-        },
+        CounterRow("rateAdvicesSent", "Always 0: senders find their rate from receipts.") { _ in 0 },
         CounterRow("paceBytesPerSecond", "Rate at which this replica sends; 0: no limit.", .gauge) {
             $0.paceBytesPerSecond
         },

@@ -99,7 +99,7 @@ package struct BatchRepair {
             asks[index].start(
                 now: now,
                 after: Self.firstWaitNanoseconds + core.randomWait(Self.firstWaitNanoseconds)
-                    + network.patienceNanoseconds)
+            )
             guard let due = asks[index].dueAt, due <= now else { continue }
             if let packets = network.packets, case let end = queuedUntil(lane, gap, packets, batches.early, core, now),
                 now < end
@@ -128,7 +128,7 @@ package struct BatchRepair {
                         request, attempt: attempt, now: now, cursor: cursor, ring: ring, core: core, network: &network,
                         tally: &tally))
             }
-            let wait = max(retryNanoseconds, network.patienceNanoseconds, isAlongRing ? Ring.answerNanoseconds : 0)
+            let wait = max(retryNanoseconds, isAlongRing ? Ring.answerNanoseconds : 0)
             // Another member may get the batch at any time, and must be asked before the ballot counts as stuck.
             let most = min(128 * retryNanoseconds, core.timeouts.stuck / 4)
             asks[index].asked(now: now, wait: core.randomWait(about: wait), most: most, roundTrip: roundTrip)

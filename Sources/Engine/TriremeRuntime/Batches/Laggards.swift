@@ -100,10 +100,7 @@ struct Laggards: ~Copyable {
         if let since = stalls[member.index].since, now - since > stallTimeout { return true }
         if !waitsForSlowMembers {
             if core.timeouts.isGone(member) || core.timeouts.slowMembers.contains(member) { return true }
-            // Without a stream, a distant member that is left behind may never catch up.
-            if core.timeouts.distantMembers.contains(member), core.versions.level >= Versions.streamLevel {
-                return true
-            }
+            if core.timeouts.distantMembers.contains(member) { return true }
             // With full batches the cluster is near its limit, where a member that is left behind by mistake may never catch up.
             if payloadBytes < batchBytes / 2, !core.timeouts.isOnTime(member, now: now) { return true }
         }

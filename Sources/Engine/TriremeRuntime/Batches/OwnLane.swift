@@ -95,7 +95,7 @@ public struct OwnLane: ~Copyable {
     /// Once per turn, before anything is sealed.
     mutating func review(core: borrowing ReplicaCore, diskNanoseconds: UInt64, now: UInt64) {
         laggards.review(sealed: sealed, core: core, now: now)
-        if path.isDue(now: now), core.versions.level >= Versions.receiptLevel {
+        if path.isDue(now: now) {
             // Even the sequencer may need two round trips, since its cut may wait for the reports of a quorum.
             let network = settings.pathBatches > 0 ? max(core.decisionRoundTrip, 2 * core.timeouts.quorumRoundTrip) : 0
             // The batch is written, and then the votes for it. Twice that time lets the rate rise, from which the window follows.

@@ -43,10 +43,10 @@ package struct Ring: ~Copyable {
     var presentWay: ReplicaReport.Way { choice.isRing ? .ringForRoom : way }
     mutating func noteArrival(now: UInt64) { arrivedAt = now }
 
-    /// Whether a lane's batches go along the ring. Their owner's status says so; below `ringLevel` all members have the same setting.
+    /// Whether a lane's batches go along the ring. Their owner's status says so.
     func carries(_ lane: ReplicaID, core: borrowing ReplicaCore, now: UInt64) -> Bool {
         guard lane != me else { return way == .ring || choice.isInForce(now: now) }
-        return core.versions.level >= Versions.ringLevel ? core.status(of: lane).pointee.usesRing : way == .ring
+        return core.status(of: lane).pointee.usesRing
     }
     private func carriesAny(core: borrowing ReplicaCore, now: UInt64) -> Bool {
         for lane in 0..<core.membership.width where carries(ReplicaID(lane), core: core, now: now) { return true }
@@ -61,7 +61,6 @@ package struct Ring: ~Copyable {
         guard core.membership.all.count > 2 else { return }
         if network.linkBytesPerSecond > 0 { fullUntil = now + Self.fullNanoseconds }
         if isByClock, carriesAny(core: core, now: now) { links.review(core, every: silenceNanoseconds, now: now) }
-        guard core.versions.level >= Versions.ringLevel else { return }
         if way == .multicast {
             choice.look(
                 now: now, copies: network.unicastMembers.nonzeroBitCount, isFull: network.linkBytesPerSecond > 0,
@@ -77,8 +76,7 @@ package struct Ring: ~Copyable {
         -> UInt64
     {
         let rate = network.linkBytesPerSecond
-        let twoBatches = max(
-            network.patienceNanoseconds, rate > 0 ? 2 * UInt64(Limits.batchBytesMaximum) * 1_000_000_000 / rate : 0)
+        let twoBatches = rate > 0 ? 2 * UInt64(Limits.batchBytesMaximum) * 1_000_000_000 / rate : 0
         guard twoBatches > 0, carriesAny(core: core, now: now) else { return 0 }
         return min(twoBatches * 3 / 2, heartbeatNanoseconds)
     }

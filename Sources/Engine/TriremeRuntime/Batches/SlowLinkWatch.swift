@@ -43,7 +43,6 @@ struct SlowLinkWatch {
     ///
     /// - Parameter skipsNewBatches: of this replica.
     static func spareMembers(of packets: PacketTransport, skipsNewBatches: Bool, core: borrowing ReplicaCore) {
-        guard core.versions.level >= Versions.streamLevel else { return }
         var (distant, skipping) = (
             core.timeouts.distantMembers, skipsNewBatches ? MemberSet(only: core.configuration.me) : MemberSet()
         )

@@ -34,10 +34,6 @@ struct BufferFiller {
         guard length <= port.batchedBytes - RunWriter.reserveBytes(for: envelope) else {
             return appendLarge(first, envelope, to: port) ? 1 : 0
         }
-        // A batch is refused as a whole. So while that may happen, commands without an envelope stay out of it.
-        let isDoubtful = !port.takesEnvelopes
-        if isDoubtful, state & OpenWord.enveloped == 0 { close(port) }
-        defer { if isDoubtful { close(port) } }
         if commands.count > length, let count = appendPacked(commands, each: length, envelope, to: port) {
             return count
         }
@@ -51,7 +47,7 @@ struct BufferFiller {
     ) -> Int {
         let (used, first) = (OpenWord.length(state), OpenWord.count(state))
         let count = min(envelopes.count, (room - RunWriter.reserveBytes - used) / (length + RunWriter.runBytesMaximum))
-        guard let buffer = open, port.takesEnvelopes, state & OpenWord.packed != 0, stride == length, count > 0,
+        guard let buffer = open, state & OpenWord.packed != 0, stride == length, count > 0,
             claim(buffer, port)
         else {
             return append(UnsafeRawBufferPointer(rebasing: commands[..<length]), each: length, envelopes[0], to: port)

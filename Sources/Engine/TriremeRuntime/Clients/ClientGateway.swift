@@ -55,8 +55,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     public var isFedByThreads: Bool { true }
     /// How long commands took, from when this replica saw them until they were executed.
     public let answerTimes = TimeBuckets()
-    @exclusivity(unchecked) private var envelopes: EnvelopeGate
-    private let envelopeSignal = EnvelopeSignal()
+    @exclusivity(unchecked) private var envelopes: EnvelopeGate = EnvelopeGate()
     /// Set before the first port is made.
     package var budget: ReplyBudget? {
         get { reads.budget }
@@ -85,7 +84,6 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         self.wake = wake
         spare = windowBatches
         lendable = pool.freeCount(.own) - retainedBuffers - 1
-        envelopes = EnvelopeGate(envelopeSignal)
         order = Array(repeating: Sealed(), count: windowBatches * 2 + 8)
         let ring = MemoryLayout<trm_mpsc>.stride
         storage = .allocate(
@@ -121,7 +119,6 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         let port = ClientPort(
             pool: pool, capacity: capacity, copies: copies, addsQuorum: addsQuorum, replyBytes: replyBytes,
             reads: ReadQueue(windowBatches: spare, precedes: readsPrecede, isRemote: isRemote),
-            envelopes: envelopeSignal,
             // A reply that waits for copies says nothing about the load.
             flightNanoseconds: copies == 0 ? overload.flightNanoseconds : 0, wake: wake,
             subscribed: wantsBuffers ? [.outcome, .buffer] : .outcome, onReplies: onReplies)
@@ -286,8 +283,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
         _ = pool.drop(submission.buffer, .filling)
     }
 
-    public func tell(takesUsers: Bool) { envelopes.takesUsers = takesUsers }
-    public func tell(_ support: EnvelopeSupport, now: UInt64) { envelopes.note(support, now: now) }
+    public func tell(_ time: AgreedTime, now: UInt64) { envelopes.note(time, now: now) }
     public func sealedEmptyBatch() { sealedSequence += 1 }
 
     public func commands(of queue: ReadQueue, through sequence: UInt64) -> UInt64 {

@@ -20,7 +20,6 @@ public final class ClientPort: @unchecked Sendable {
     private let storage: UnsafeMutableRawPointer
     let replies: ReplyRing
     package let reads: ReadQueue
-    let envelopes: EnvelopeSignal
     /// The target of its client's `FlightLimit`s; 0 for none.
     let flightNanoseconds: UInt64
     let commandTimer: FlightTimer
@@ -79,7 +78,7 @@ public final class ClientPort: @unchecked Sendable {
 
     init(
         pool: BufferPool, capacity: Int, copies: Int = 0, addsQuorum: Bool = false, replyBytes: Int, reads: ReadQueue,
-        envelopes: EnvelopeSignal, flightNanoseconds: UInt64,
+        flightNanoseconds: UInt64,
         wake: @escaping @Sendable () -> Void,
         subscribed: News, onReplies: (@Sendable () -> Void)?
     ) {
@@ -88,7 +87,6 @@ public final class ClientPort: @unchecked Sendable {
         self.copies = copies
         self.addsQuorum = addsQuorum
         self.reads = reads
-        self.envelopes = envelopes
         self.flightNanoseconds = flightNanoseconds
         batchedBytes = pool.payloadBytes - 8
         self.wake = wake
@@ -157,13 +155,6 @@ public final class ClientPort: @unchecked Sendable {
     }
     func append(_ commands: UnsafeRawBufferPointer, each length: Int, envelopes: UnsafeBufferPointer<Envelope>) -> Int {
         filler.append(commands, each: length, envelopes: envelopes, to: self)
-    }
-    /// Whether the cluster version is known to have sessions, deadlines and large commands.
-    public var takesEnvelopes: Bool { envelopes.state.rawValue >= EnvelopeSignal.State.taken.rawValue }
-    /// Whether it has the names of users; `nil` while this replica cannot know.
-    package var takesUsers: Bool? {
-        let state = envelopes.state
-        return state == .unknown ? nil : state == .takenWithUsers
     }
 
     /// Whether ``onReplies`` is also called for a free buffer. Either the next append finds a buffer that was lent meanwhile, or the reactor calls.

@@ -26,12 +26,8 @@ public enum CommandOutcome {
         case unread(Standstill)
         /// A read names a position that the order has not reached.
         case unknownPosition
-        /// A read needs the present time, and the cluster version has no empty batches.
-        case clusterVersion
         /// The state machine answers no reads.
         case unreadable
-        /// It has a session or a deadline, or is larger than a batch, and the cluster version has none of that.
-        case noEnvelopes
         /// It was ordered, and every replica has refused it.
         case ruledOut(ReplyFault)
         /// A typed service has refused its bytes.

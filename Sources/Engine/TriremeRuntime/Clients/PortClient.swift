@@ -113,7 +113,7 @@ public struct PortClient {
     public mutating func submit(
         _ command: UnsafeRawBufferPointer, _ envelope: Envelope, tag: UInt64
     ) -> CommandOutcome.Refusal? {
-        if let refusal = refusalOfEnvelopes { return refusal }
+        if let refusal = port.refusal { return refusal }
         guard !isFull, port.append(command, each: command.count, envelope) == 1 else { return .overloaded }
         noteSubmitted(tag, count: 1)
         return nil
@@ -123,7 +123,7 @@ public struct PortClient {
     public mutating func submit(
         _ commands: UnsafeRawBufferPointer, each length: Int, _ envelope: Envelope, tag: UInt64
     ) -> (taken: Int, refusal: CommandOutcome.Refusal?) {
-        if let refusal = refusalOfEnvelopes { return (0, refusal) }
+        if let refusal = port.refusal { return (0, refusal) }
         let wanted = min(commands.count / length, room, envelope.room)
         var (taken, envelope) = (0, envelope)
         while taken < wanted {
@@ -141,7 +141,7 @@ public struct PortClient {
     public mutating func submit(
         _ commands: UnsafeRawBufferPointer, each length: Int, envelopes: UnsafeBufferPointer<Envelope>, tag: UInt64
     ) -> (taken: Int, refusal: CommandOutcome.Refusal?) {
-        if let refusal = refusalOfEnvelopes { return (0, refusal) }
+        if let refusal = port.refusal { return (0, refusal) }
         let wanted = min(envelopes.count, room)
         var taken = 0
         while taken < wanted {
@@ -153,9 +153,6 @@ public struct PortClient {
             taken += count
         }
         return (taken, taken > 0 || envelopes.isEmpty ? nil : .overloaded)
-    }
-    @inline(__always) private var refusalOfEnvelopes: CommandOutcome.Refusal? {
-        port.refusal ?? (port.envelopes.state == .refused ? .noEnvelopes : nil)
     }
 
     /// These remote reads get an empty answer, unless they have begun. Each call names all of them again.

@@ -147,7 +147,7 @@ package struct DamageRepair {
                     request, attempt: attempts, now: now, cursor: cursor, ring: ring, core: core, network: &network,
                     tally: &tally))
         }
-        let retry = settings.core.timing.retryNanoseconds + network.patienceNanoseconds
+        let retry = settings.core.timing.retryNanoseconds
         dueAt = now + roundTrip + core.randomWait(about: retry) << UInt64(min(attempts, 7))
         attempts += 1
         if attempts == Self.attemptsUntilNotice {

@@ -119,7 +119,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             loss.skippedBatches += 1
             loss.skippedCommands += UInt64(cell?.pointee.batch.count ?? 0)
             execution.cursor.next += 1
-            snapshots.wantForDamage()
+            snapshots.noteSkipped(slot: execution.cursor.slot)
         }
     }
 

@@ -43,18 +43,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         log.becomeWhole(at: UInt32(clamping: seconds))
     }
 
-    /// Where the others cannot raise the cluster version without this replica, it is enough that all offer it.
-    private var isReadmissionKnown: Bool {
-        core.versions.level >= Versions.readmissionLevel
-            || core.isIndispensable && settings.core.offers.level >= Versions.readmissionLevel
-                && core.membership.others.allSatisfy {
-                    core.status(of: $0).pointee.knows.level >= Versions.readmissionLevel
-                }
-    }
-
     private mutating func mayAskForReadmission(_ seconds: UInt64) -> Bool {
-        // An earlier program does not answer; and a segment in which the next start would find a loss has to go first.
-        guard isReadmissionKnown, retention.damagedBefore == nil else { return false }
+        // A segment in which the next start would find a loss has to go first.
+        guard retention.damagedBefore == nil else { return false }
         if core.bindsAlone, !core.membership.isAlone, core.membership.isLatest,
             !exchange(&loss.readmission.isToldToWait, with: true)
         {

@@ -190,7 +190,7 @@ package struct StateWatch {
         if log.device.isDurable { standing.store(comparison, in: &log) }
         marker.follow(provenSlot: comparison.provenSlot, isDoubted: standing.isDoubted)
         defer { if log.device.isDurable { marker.store(notedSlot: core.learner.noted, in: &log) } }
-        guard now >= dueAt, interval > 0, core.recalling.isProven, core.versions.level >= Versions.digestLevel else {
+        guard now >= dueAt, interval > 0, core.recalling.isProven else {
             return
         }
         dueAt = now + interval
@@ -198,7 +198,7 @@ package struct StateWatch {
         guard !core.membership.isAlone else { return }
         let digests = comparison.digests
         withUnsafeTemporaryAllocation(byteCount: Limits.controlBodyBytes, alignment: 16) { memory in
-            var writer = WireWriter(memory, level: network.level)
+            var writer = WireWriter(memory)
             digests.encode(into: &writer)
             network.multicast(.digests, writer.bytes)
         }

@@ -31,8 +31,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         turnState.sealIsBlocked = false
         turnState.hasMoreToSeal = false
         tellFullDisk()
-        gateway.tell(takesUsers: core.versions.level >= Versions.userLevel)
-        gateway.tell(EnvelopeSupport(core: core, hearsQuorum: hearsQuorum), now: now)
+        gateway.tell(core.clock.time.map(AgreedTime.known) ?? .unknown(hearsQuorum ? .undecided : .noQuorum), now: now)
         // The agreed time may have run slower than this host's clock.
         if execution.timers.dueAt <= now { reviewTimers() }
         if schemas.hasLimits, rounds.isNow || schemas.holdsCommands {
@@ -108,7 +107,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     public var maySeal: Bool { maySealButForPace && snapshots.pace.writes.isOpen }
     private var maySealButForPace: Bool { !schemas.holdsCommands && now >= brake.opensAt && hasRoomToSeal }
     private var hasRoomToSeal: Bool {
-        core.recalling.isProven && !settings.core.isWitness && !network.isBackedUp
+        core.recalling.isProven && core.hasBaseLevel && !settings.core.isWitness && !network.isBackedUp
             && own.isWindowOpen(recordsWaiting: log.recordsWaiting, core: core, store: batches.store, now: now)
             && log.canAppend(settings.batchBytes)
             && own.hasRoom(logBytes: log.device.isDurable ? log.usableBytes : nil, core: core, batches: batches)

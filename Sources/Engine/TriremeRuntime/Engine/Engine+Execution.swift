@@ -100,7 +100,6 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
         execution.followed = versions
         application.use(versions)
-        reads.noteLevel(versions.level)
         return true
     }
 

@@ -220,15 +220,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     /// Whether this replica's votes will count again without an operator's word.
     private var expectsReadmission: Bool {
-        guard core.recalling.mayHaveLostVows, settings.readmits || !core.membership.isAcceptor,
-            !loss.readmission.isToldToWait, !core.bindsAlone
-        else {
-            return false
-        }
-        return core.membership.all.allSatisfy {
-            let offers = $0 == settings.core.me ? settings.core.offers : core.status(of: $0).pointee.knows
-            return offers.level >= Versions.readmissionLevel || ($0 != settings.core.me && core.heardAt($0) == 0)
-        }
+        core.recalling.mayHaveLostVows && (settings.readmits || !core.membership.isAcceptor)
+            && !loss.readmission.isToldToWait && !core.bindsAlone
     }
 
     private func readiness(knowsSequencer: Bool) -> Readiness {

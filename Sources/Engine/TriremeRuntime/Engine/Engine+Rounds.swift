@@ -68,10 +68,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func endRound() {
         considerSnapshot()
         catchUp()
-        if core.versions.level >= Versions.streamLevel {
-            followStream()
-            serveStreams()
-        }
+        followStream()
+        serveStreams()
         if !brake.pressed.isEmpty { brake.expire(now: now) }
         serveSnapshot()
         feeds.turn(now: now, comparison: states.comparison, core: &core, network: &network)

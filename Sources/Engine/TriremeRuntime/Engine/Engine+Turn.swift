@@ -46,7 +46,6 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         self.now = now
         log.advanceClock(to: now)
         tally.counters.turns += 1
-        network.level = min(core.versions.level, Versions.newestLevel)
         core.note(.logHasRoom(log.canAppendItems))
         turnState.isShort = core.routes.isActive && now < turnState.coreDueAt && !core.rest.isIdle
         if !turnState.isShort { core.note(.fullLinkWait(ring.fullLinkWait(network: network, core: core, now: now))) }

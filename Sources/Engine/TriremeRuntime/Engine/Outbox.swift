@@ -51,7 +51,7 @@ struct Outbox: ~Copyable {
     ) {
         guard addressed.seats[0].address != 0, now >= callAt, core.configuration.members == 1 else { return }
         callAt = now + core.configuration.timing.callNanoseconds
-        var writer = WireWriter(message, level: network.level)
+        var writer = WireWriter(message)
         FreeMessage.members.encode(from: core, to: .all, into: &writer)
         network.callFormerFounder(writer.bytes)
     }
@@ -99,7 +99,7 @@ struct Outbox: ~Copyable {
         while let (binding, destination) = gate.release(durable: core.durable) {
             let parts = binding.parts(from: core)
             for part in 0..<parts {
-                var writer = WireWriter(message, level: network.level)
+                var writer = WireWriter(message)
                 binding.encode(part: part, of: parts, from: core, to: destination, into: &writer)
                 if binding.kind == .prepare { counters.elections = core.election.candidacies }
                 transmit(binding.kind, writer, to: destination, isAlone: core.membership.isAlone, &network)
@@ -111,7 +111,7 @@ struct Outbox: ~Copyable {
         _ free: FreeMessage, to destination: Destination, core: borrowing ReplicaCore, network: inout Wire,
         counters: inout EngineCounters
     ) {
-        var writer = WireWriter(message, level: network.level)
+        var writer = WireWriter(message)
         free.encode(from: core, to: destination, into: &writer)
         let kind = free.kind
         if kind == .propose { counters.proposalsSent += 1 }
@@ -123,10 +123,6 @@ struct Outbox: ~Copyable {
         _ network: inout Wire
     ) {
         observer?.sent(kind, message.bytes)
-        // The entry that raises the level goes out before the level is in force.
-        let level = network.level
-        network.level = message.level
-        defer { network.level = level }
         switch destination {
         case .all: if !isAlone { network.multicast(kind, message.bytes) }
         case .one(let member): network.send(kind, message.bytes, to: member)
@@ -134,7 +130,7 @@ struct Outbox: ~Copyable {
     }
 
     func send<Wire: Network & ~Copyable>(_ lone: LoneBatch, to destination: Destination, network: inout Wire) {
-        var writer = WireWriter(message, level: max(network.level, Versions.loneLevel))
+        var writer = WireWriter(message)
         lone.encode(into: &writer)
         transmit(.loneBatch, writer, to: destination, isAlone: false, &network)
     }
@@ -142,7 +138,7 @@ struct Outbox: ~Copyable {
     func sendShortVote<Wire: Network & ~Copyable>(
         core: inout ReplicaCore, network: inout Wire, counters: inout EngineCounters
     ) {
-        var writer = WireWriter(message, level: network.level)
+        var writer = WireWriter(message)
         let receivers = core.writeShortVote(into: &writer)
         guard !receivers.isEmpty else { return }
         counters.shortVotesSent += 1
@@ -160,8 +156,7 @@ struct Outbox: ~Copyable {
         let isForAll = core.isStatusDue
         guard isForAll || core.waitsForStatus != nil else { return }
         let destination = isForAll ? Destination.all : .one(core.waitsForStatus!)
-        // The level may have risen in this turn. A status that tells of that slot tells the state machine's version, too.
-        var writer = WireWriter(message, level: min(core.versions.level, Versions.newestLevel))
+        var writer = WireWriter(message)
         core.writeStatus(isForAll: isForAll, into: &writer)
         counters.statusesSent += 1
         transmit(.status, writer, to: destination, isAlone: core.membership.isAlone, &network)

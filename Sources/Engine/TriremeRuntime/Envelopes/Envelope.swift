@@ -18,7 +18,6 @@ public struct Envelope: Equatable, Sendable {
     public var deadline: UInt64 = 0
     /// The command is a ``SessionControl``, which no state machine sees.
     public var isControl = false
-    /// Set it only while ``ClientPort/takesUsers`` holds ◆.
     @usableFromInline package var user: UserMark?
 
     @inlinable public init() {}

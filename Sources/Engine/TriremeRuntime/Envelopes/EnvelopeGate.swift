@@ -1,41 +1,10 @@
-// Lets enveloped batches and large commands into the own lane, once the cluster version has them (PROTOCOL §16). The reactor's thread.
-import Synchronization
+// Lets enveloped batches and large commands into the own lane (PROTOCOL §16). The reactor's thread.
 import TriremeCore
 
-/// Whether the cluster takes envelopes and pieces.
-public enum EnvelopeSupport: Equatable, Sendable {
-    case available(agreedTime: UInt64)
-    /// The cluster version has them, and this replica does not know the agreed time.
-    case lacksTime(Standstill)
-    /// The cluster version may be about to rise. The reason says why this replica cannot know.
-    case pending(Standstill?)
-    /// A member holds the cluster version back.
-    case unavailable
-}
-
-extension EnvelopeSupport {
-    init(core: borrowing ReplicaCore, hearsQuorum: @autoclosure () -> Bool) {
-        if core.versions.level >= Versions.envelopeLevel {
-            self = core.clock.time.map(Self.available) ?? .lacksTime(hearsQuorum() ? .undecided : .noQuorum)
-            return
-        }
-        // A member tells of a higher level only once that one is in force.
-        var isHeldBack = core.configuration.offers.level < Versions.envelopeLevel
-        for member in core.membership.others where core.heardAt(member) > 0 {
-            if core.status(of: member).pointee.knows.level < Versions.shortLevelMaximum { isHeldBack = true }
-        }
-        self = isHeldBack ? .unavailable : .pending(!hearsQuorum() ? .noQuorum : core.isStranded ? .catchingUp : nil)
-    }
-}
-
-/// What the clients' threads know of that.
-final class EnvelopeSignal: Sendable {
-    enum State: UInt8, AtomicRepresentable { case unknown, refused, taken, takenWithUsers }
-    private let word = Atomic(State.unknown)
-    var state: State {
-        get { word.load(ordering: .relaxed) }
-        set { if newValue != state { word.store(newValue, ordering: .relaxed) } }
-    }
+/// What a replica knows of the agreed time, which turns its clients' timeouts into deadlines.
+public enum AgreedTime: Equatable, Sendable {
+    case known(UInt64)
+    case unknown(Standstill)
 }
 
 struct EnvelopeGate {
@@ -46,29 +15,17 @@ struct EnvelopeGate {
         case wait
         case refuse(CommandOutcome.Refusal)
     }
-    /// How long a submission waits for the cluster version or for the agreed time.
+    /// How long a submission waits for the agreed time.
     private static var waitNanoseconds: UInt64 { 2_000_000_000 }
 
-    private let signal: EnvelopeSignal
-    private var support = EnvelopeSupport.pending(.noQuorum)
+    private var time: AgreedTime = .unknown(.noQuorum)
     private var changedAt: UInt64 = 0
-    /// A submission has waited for the cluster version in vain, so later ones do not wait.
-    private var hasWaitedInVain = false
     /// The port whose large command is being sealed. A lane has one unfinished command at most ◆.
     private(set) var owner: Int?
-    /// Whether the cluster version has the names of users. Clients learn it with the next ``note(_:now:)``.
-    var takesUsers: Bool = false
 
-    init(_ signal: EnvelopeSignal) { self.signal = signal }
-
-    mutating func note(_ new: EnvelopeSupport, now: UInt64) {
-        if new != support { changedAt = now }
-        support = new
-        switch new {
-        case .available, .lacksTime: signal.state = takesUsers ? .takenWithUsers : .taken
-        case .pending: signal.state = hasWaitedInVain ? .refused : .unknown
-        case .unavailable: signal.state = .refused
-        }
+    mutating func note(_ new: AgreedTime, now: UInt64) {
+        if new != time { changedAt = now }
+        time = new
     }
 
     /// Whether ``next(_:of:since:pool:now:)`` would seal something of a submission that has waited.
@@ -80,9 +37,7 @@ struct EnvelopeGate {
     /// - Parameter since: when the submission began to wait.
     mutating func next(_ submission: Submission, of port: Int, since: UInt64, pool: BufferPool, now: UInt64) -> Step {
         if owner != port, let refusal = obstacle(to: submission) {
-            let isOver = signal.state == .refused || now - min(now, max(since, changedAt)) >= Self.waitNanoseconds
-            if isOver, support == .pending(nil) { hasWaitedInVain = true }
-            return isOver ? .refuse(refusal) : .wait
+            return now - min(now, max(since, changedAt)) >= Self.waitNanoseconds ? .refuse(refusal) : .wait
         }
         let carrier = pool.payload(submission.buffer)
         guard submission.form == .piece else {
@@ -110,15 +65,11 @@ struct EnvelopeGate {
     }
 
     private func obstacle(to submission: Submission) -> CommandOutcome.Refusal? {
-        switch support {
-        case .available: nil
-        case .lacksTime(let reason): submission.hasLocalDeadlines ? .stalled(reason) : nil
-        case .pending(let reason?): .stalled(reason)
-        case .pending(nil), .unavailable: .noEnvelopes
-        }
+        guard submission.hasLocalDeadlines, case .unknown(let reason) = time else { return nil }
+        return .stalled(reason)
     }
     private func convertDeadlines(of submission: Submission, in payload: UnsafeMutableRawBufferPointer, now: UInt64) {
-        guard submission.hasLocalDeadlines, case .available(let time) = support else { return }
+        guard submission.hasLocalDeadlines, case .known(let time) = time else { return }
         RunTable.convertLocalDeadlines(in: payload, now: now / 1_000, agreedTime: time)
     }
 }

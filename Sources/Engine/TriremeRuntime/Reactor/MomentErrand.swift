@@ -172,7 +172,6 @@ package final class MomentErrand: Sendable {
         _ request: PauseRequest, _ engine: inout Engine<Device, Wire>, now: UInt64
     ) {
         engine.brake.take(request, now: now)
-        guard engine.core.versions.level >= Versions.streamLevel else { return }
         for other in engine.core.membership.others {
             engine.network.send(.catchUpPace, to: other) { request.encode(into: &$0) }
         }

@@ -153,7 +153,7 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         if now >= slowAt {
             slowAt = now + Self.slowNanoseconds
             if let line = neighbours.application.reviewExecution(now: now) { reactor.options.tell(.info(line)) }
-            let mayTell = engine.network.level >= Versions.introductionLevel && !engine.core.membership.isAlone
+            let mayTell = !engine.core.membership.isAlone
             reactor.addresses.exchange(&engine.network, mayTell: mayTell, now: now)
             engine.network.refreshKernelDrops()
             if card.isWanted {

@@ -187,13 +187,9 @@ public final class ReadQueues: @unchecked Sendable {
     @exclusivity(unchecked) private var present: BorrowedList<ReadQueue> = BorrowedList(capacity: ClientGateway.ports)
     /// How long reads took, from when this replica saw them until they had their outcome.
     public let times = TimeBuckets()
-    let hasFallback = Atomic(false)
     @exclusivity(unchecked) var budget: ReplyBudget?
 
     public init() { all.reserveCapacity(ClientGateway.ports) }
-
-    /// Whether the cluster version lets reads fall back on the log. Without that, a read that needs the present time is refused. Any thread.
-    public var mayUseLog: Bool { hasFallback.load(ordering: .relaxed) }
 
     public func add(_ queue: ReadQueue) { all.append(queue) }
     var hasArrivals: Bool { present.contains { $0.hasArrivals } }

@@ -121,9 +121,6 @@ final class Reads: AnswerSink {
         defer { observer?.reviewed(rounds, core: core) }
         return rounds.ask(core)
     }
-    func noteLevel(_ level: UInt8) {
-        if level >= Versions.emptyBatchLevel { queues.hasFallback.store(true, ordering: .relaxed) }
-    }
     /// A batch was sealed that all waiting reads precede.
     func noteSealed(isEmpty: Bool) {
         if isEmpty, wantsBatch { tally.emptyBatches += 1 }
@@ -148,7 +145,7 @@ final class Reads: AnswerSink {
         rules.reachedBatch = max(rules.reachedBatch, batch ?? surroundings.executed)
         rules.executedSlot = core.executor.slot
         rules.isStateWhole = surroundings.isStateWhole
-        rules.mayUseLog = queues.mayUseLog && surroundings.hearsQuorum && surroundings.refusal == nil
+        rules.mayUseLog = surroundings.hearsQuorum && surroundings.refusal == nil
         if let stalledAt, stalledAt != (rules.passedRound, rules.reachedBatch) { self.stalledAt = nil }
         (wantsBatch, waitsUntil, isServing) = (false, .max, true)
         defer { isServing = false }
@@ -268,7 +265,7 @@ final class Reads: AnswerSink {
             batchAt = 0
             if !mode.isLinearizable { waitsUntil = min(waitsUntil, arrival.at + ReadRules.localWaitNanoseconds) }
         }
-        if arrival.batch > surroundings.sealed, queues.mayUseLog {
+        if arrival.batch > surroundings.sealed {
             // A stalled replica refuses each read at once, so none would wait long enough.
             if batchAt <= rules.now || isStalled { wantsBatch = true } else { waitsUntil = min(waitsUntil, batchAt) }
         }
@@ -276,12 +273,8 @@ final class Reads: AnswerSink {
         // Commands have found out already that nothing is decided. A round may pass all the same.
         if let refusal = surroundings.refusal, verdict != .awaitRound || batchAt == 0 { return refusal }
         if isStalled, verdict == .awaitRound || verdict == .awaitBatch { return .unread(reason()) }
-        // A new cluster raises its version before it orders anything else.
-        let isTooOld = !queues.mayUseLog && surroundings.timestamp > 0
-        if isTooOld, verdict == .awaitBatch, arrival.batch > surroundings.sealed { return .clusterVersion }
         guard hasWaitedTooLong(since: since) else { return nil }
         if verdict == .awaitRound { stalledAt = (rules.passedRound, rules.reachedBatch) }
-        if verdict == .awaitBatch, !queues.mayUseLog { return .clusterVersion }
         return .unread(verdict == .awaitState ? .catchingUp : reason())
     }
 

@@ -86,7 +86,7 @@ public struct CounterSample {
         durableIndex = engine.log.durableIndex
         logEnd = engine.log.endOffset
         logFree = engine.log.freeBytes
-        paceBytesPerSecond = engine.network.paceBytesPerSecond
+        paceBytesPerSecond = engine.network.linkBytesPerSecond
         mtuBytes = UInt64(engine.network.mtuBytes)
         membersByUnicast = UInt64(engine.network.unicastMembers.nonzeroBitCount)
         guard let last = engine.network.strangers.last else { return }

@@ -47,19 +47,8 @@ struct SchemaDesk {
         }
         guard awaitsFirstEdition, let caughtUpAt else { return }
         awaitsFirstEdition =
-            keeper?.report.edition == 0 && now - caughtUpAt < Self.adoptionNanoseconds && mayAdopt(core)
-    }
-
-    /// Until a higher level is in force, a status cannot tell one.
-    private func mayAdopt(_ core: borrowing ReplicaCore) -> Bool {
-        guard core.configuration.offers.level >= Versions.schemaLevel else { return false }
-        for member in core.membership.others {
-            let level = core.status(of: member).pointee.knows.level
-            guard core.heardAt(member) > 0, level >= Versions.schemaLevel || level == Versions.shortLevelMaximum else {
-                return false
-            }
-        }
-        return true
+            keeper?.report.edition == 0 && now - caughtUpAt < Self.adoptionNanoseconds
+            && core.membership.others.allSatisfy { core.heardAt($0) > 0 }
     }
 
     func nextNote(core: borrowing ReplicaCore, start: Generation, bytesMaximum: Int, now: UInt64) -> [UInt8]? {

@@ -30,7 +30,7 @@ struct DonorSearch {
             shunned = attempts == 0 && others.count > 1 ? MemberSet(only: lastFailed) : MemberSet()
         }
         let members = others.subtracting(shunned).members
-        if attempts == 0, core.versions.level >= Versions.streamLevel,
+        if attempts == 0,
             let best = Lag.bestDonor(
                 among: Lag.membersAhead(core).intersection(MemberSet(members)).subtracting(core.membership.stateless),
                 core)

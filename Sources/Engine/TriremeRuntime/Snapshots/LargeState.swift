@@ -15,9 +15,7 @@ package struct LargeState {
 
     /// How many times their first size the indexes of slots and batches may have. A snapshot is due when one is half full, and each batch
     /// takes a page of the log. So at least the state's bytes are logged between two snapshots.
-    package func indexGrowth(stateBytes: UInt64, level: UInt8) -> Int {
-        // An earlier release could not start from such a log ◆.
-        guard level >= Versions.growingIndexLevel else { return 1 }
+    package func indexGrowth(stateBytes: UInt64) -> Int {
         var growth = 1
         while growth < Limits.indexGrowthMaximum,
             UInt64(growth * settings.batchIndexCapacity / 2 * Limits.pageBytes) < stateBytes

@@ -339,8 +339,6 @@ struct SnapshotFetcher: ~Copyable {
             notices.add(
                 "catch-up: \(replaced) snapshots were replaced by newer ones, the last at member \(donor), before they were here; "
                     + "the load is more than this replica's link or disk carries, or the logs are too small: lower the load, or raise "
-                    + (core.versions.level < Versions.streamLevel && settings.catchUpPercent < 100
-                        ? "catchUpPercent (now \(settings.catchUpPercent)) or " : "")
                     + "\(.segments) at the other members")
         }
         end(&log)
@@ -445,7 +443,7 @@ struct SnapshotFetcher: ~Copyable {
         asked = first..<(pieces.firstHeld(in: first..<most) ?? most)
         var bytes = asked.count
         askedThrough = block
-        if core.versions.level >= Versions.learnerLevel, window.isWide, asked.upperBound == total {
+        if window.isWide, asked.upperBound == total {
             while askedThrough + 1 < endOfWanted, bytes + blocks.bytes(askedThrough + 1) <= wanted,
                 !early.holds(block: askedThrough + 1)
             {

@@ -79,6 +79,7 @@ package struct SnapshotTaker {
     mutating func wantForOthers() { (isWanted, isForOthers) = (true, true) }
     mutating func keepInMemory(now: UInt64) { keptUntil = now + Self.retryNanoseconds }
     mutating func wantForDamage() { trigger.wantForDamage() }
+    mutating func noteSkipped(slot: UInt64) { trigger.noteSkipped(slot: slot) }
     /// Returns whether that is news. A new one takes its place as soon as there can be one, also of the same slot.
     package mutating func noteDamaged() -> Bool { trigger.noteDamaged() }
     /// Whether a snapshot is coming that leaves less of a damaged segment to carry forward.
@@ -156,7 +157,7 @@ package struct SnapshotTaker {
         isWide: Bool, _ core: borrowing ReplicaCore, _ log: borrowing Log<Device>
     ) -> Int {
         let growth = large.indexGrowth(
-            stateBytes: log.device.isDurable ? expectedBytes(log) : 0, level: core.versions.level)
+            stateBytes: log.device.isDurable ? expectedBytes(log) : 0)
         return isWide ? min(Self.catchUpGrowth * growth, Limits.indexGrowthMaximum) : growth
     }
 
@@ -352,14 +353,14 @@ package struct SnapshotTaker {
         guard let (taken, cut) = inFlight, taken == slot else { return nil }
         inFlight = nil
         application.snapshotBecameDurable()
-        trigger.forgetDamage()
+        trigger.forgetDamage(through: slot)
         return cut
     }
     /// The start has found a snapshot, or another member's was installed. The log has grown from `offset` since.
     mutating func adopt(at offset: UInt64) { takenAt = offset }
     mutating func forgetWishes() {
         isWanted = false
-        trigger.forgetDamage()
+        trigger.forgetDamage(through: .max)
     }
 
     /// Gives up the one in flight. It named nothing yet, so the state of a moment ago is not missed; a later one follows.

@@ -31,6 +31,8 @@ package struct SnapshotTrigger {
     private(set) var isDamaged: Bool = false
     /// Something was lost that a new one makes dispensable.
     private(set) var isWantedByDamage: Bool = false
+    /// The last slot in which a lost batch was passed over.
+    private var skippedSlot: UInt64 = 0
     /// Somebody wants the state of this slot, or a later one, on the disk; and the number of that request.
     private(set) var asked: (slot: UInt64, request: UInt64) = (0, 0)
     /// A backup of all shards is about to ask for a snapshot, or has yet to copy it. Others wait as long as they may.
@@ -46,9 +48,11 @@ package struct SnapshotTrigger {
     mutating func giveUpRequests(through request: UInt64) { asked = (0, request) }
 
     mutating func wantForDamage() { isWantedByDamage = true }
+    mutating func noteSkipped(slot: UInt64) { (isWantedByDamage, skippedSlot) = (true, slot) }
     /// Returns whether that is news.
     mutating func noteDamaged() -> Bool { !exchange(&isDamaged, with: true) }
-    mutating func forgetDamage() { (isDamaged, isWantedByDamage) = (false, false) }
+    /// A snapshot that began before a batch was passed over does not make that last.
+    mutating func forgetDamage(through slot: UInt64) { (isDamaged, isWantedByDamage) = (false, slot < skippedSlot) }
 
     /// The log has grown enough or runs short, or an index would forget what is still needed.
     ///

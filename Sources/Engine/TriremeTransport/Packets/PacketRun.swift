@@ -65,7 +65,7 @@ extension Framing {
     private func writeHeader(of run: PacketRun, in headers: UnsafeMutableRawPointer) -> UnsafeRawPointer {
         let header = headers + Self.runFrameHeaderOffset
         if run.range.lowerBound == 0 { write(run.batch, to: header) }
-        if run.isWhole { stamp(header, sentAt: UInt64(run.tag(ofPacket: 0).word)) }
+        if run.isWhole { BatchHeader.add(run.tag(ofPacket: 0), to: header) }
         return UnsafeRawPointer(header)
     }
 }

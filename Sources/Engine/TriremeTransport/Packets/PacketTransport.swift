@@ -277,9 +277,11 @@ public final class PacketTransport {
                 !isSilent($0) && sender.frames.hasUnsent(of: me, on: .hop($0))
             }
     }
+    /// For so long a path that has held batches back counts as full.
+    private static var bottleneckNanoseconds: UInt64 { 500_000_000 }
     /// What the path carries that has lately held batches back; 0 if none has.
     public var linkBytesPerSecond: UInt64 {
-        now < sender.bottleneck.at + Pacer.validNanoseconds ? sender.bottleneck.bytesPerSecond : 0
+        now < sender.bottleneck.at + Self.bottleneckNanoseconds ? sender.bottleneck.bytesPerSecond : 0
     }
     /// Whether a batch will reach a member without being sent again.
     public func isDelivering(_ batch: BatchDescriptor, to member: ReplicaID) -> Bool {

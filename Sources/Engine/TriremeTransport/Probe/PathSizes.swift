@@ -172,14 +172,11 @@ public struct PathSizes: Sendable {
 
     /// Returns the members whose path is narrow. Such a path carries short datagrams, but has lost every question in one direction for 5 s.
     ///
-    /// - Parameters:
-    ///   - connected: those that are heard, and hear this replica.
-    ///   - allAsk: whether every member sends questions too. An earlier release sends none over an address on `lo`.
-    public mutating func findNarrow(among connected: MemberSet, allAsk: Bool) -> MemberSet {
+    /// - Parameter connected: those that are heard, and hear this replica.
+    public mutating func findNarrow(among connected: MemberSet) -> MemberSet {
         var narrow = MemberSet()
         for member in MemberSet(bits: able) {
             if !connected.contains(member) { peers[member.index].passedAt = (elapsed, elapsed) }
-            if !allAsk { noteQuestion(from: member) }
             let (to, from) = peers[member.index].passedAt
             if elapsed - min(to, from) > 10 * Self.slowNanoseconds { narrow.insert(member) }
         }

@@ -18,8 +18,6 @@ struct Transmission {
     var address: IPAddress = 0
     /// Sends that the kernel has.
     var inFlight = 0
-    /// The time of its first send is in its header.
-    var isStamped = false
     /// What is sent in the frame's place, to all destinations. ``offset`` then counts in it.
     var encrypted: EncryptedFrame?
 

@@ -9,7 +9,6 @@ struct OpenDatagram {
     var slots = InlineArray<16, UInt16>(repeating: 0)
     /// Of the first entry: the kernel takes them in their order.
     var mark: UInt32 = 0
-    var level: UInt8 = 0
     /// Of control messages, so far and at most.
     var bytes = 0
     var most = 0
@@ -27,7 +26,7 @@ extension UDPNetwork {
         }
         guard !join(kind, body, destinations) else { return }
         var next = OpenDatagram(
-            destinations: destinations, level: level, bytes: framing.controlHeaderBytes + body.count,
+            destinations: destinations, bytes: framing.controlHeaderBytes + body.count,
             most: min(Self.sharedBytes, plan.segmentBytes))
         var rest = destinations
         var first: Int?
@@ -57,7 +56,7 @@ extension UDPNetwork {
     mutating func openBehind(_ frameBytes: Int, slot: Int) {
         guard probes.apart == 0, now < apartAt + Self.apartNanoseconds else { return }
         lastControl = OpenDatagram(
-            destinations: Transmission.multicastBit, mark: trm_ring_mark(ring), level: level,
+            destinations: Transmission.multicastBit, mark: trm_ring_mark(ring),
             most: min(Self.sharedBytes, min(plan.segmentBytes, Limits.batchBytesMaximum) - frameBytes), isBatch: true)
         lastControl.slots[Transmission.multicastBit.trailingZeroBitCount] = UInt16(slot)
     }
@@ -68,7 +67,7 @@ extension UDPNetwork {
     /// know how to read that.
     mutating func join(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer, _ destinations: UInt16) -> Bool {
         let (start, count) = (lastControl.bytes, framing.controlHeaderBytes + body.count)
-        guard destinations != 0, lastControl.destinations == destinations, lastControl.level == level,
+        guard destinations != 0, lastControl.destinations == destinations,
             start + count <= lastControl.most, probes.singly == 0, trm_ring_is_open(ring, lastControl.mark)
         else { return false }
         var rest = destinations

@@ -3,7 +3,7 @@ import CTrireme
 import TriremeCore
 
 extension UDPNetwork {
-    public var packets: PacketTransport? { level >= options.packetLevel ? packetSends?.transport : nil }
+    public var packets: PacketTransport? { packetSends?.transport }
     public var sendBytes: Int { framing.slicing.runBytes }
 
     /// Returns false where batches do not travel as numbered packets.

@@ -22,9 +22,9 @@ extension UDPNetwork {
 
     /// Whether a route or a path carries less than the interface.
     public var isMTUReduced: Bool { asksPaths && mtuBytes < ceiling.interfaceBytes }
-    /// See ``PathSizes/findNarrow(among:allAsk:)``.
+    /// See ``PathSizes/findNarrow(among:)``.
     public mutating func findNarrowPaths(among connected: MemberSet) -> MemberSet {
-        paths.findNarrow(among: connected, allAsk: packets != nil)
+        paths.findNarrow(among: connected)
     }
 
     /// Whether multicast fails to reach a member in another subnet.

@@ -173,7 +173,7 @@ extension UDPNetwork {
             addresses.heard(batch.from, from: open.source)
             counters.batchDatagramsReceived &+= 1
             counters.batchBytesReceived &+= UInt64(count)
-            advised.note(batch, arrivedAt: open.arrivedAt, now: now)
+
             if isProvided {
                 keepRest()
                 return hand(up: ProvidedBuffer(number: UInt32(open.number), address: open.payload), batch)
@@ -194,7 +194,7 @@ extension UDPNetwork {
             // The spare buffer was taken, and must not go back to the kernel.
             if spare != nil { current = nil }
             guard let (batch, buffer) = whole else { return nil }
-            advised.note(batch, arrivedAt: open.arrivedAt, now: now)
+
             return hand(up: buffer, batch)
         }
     }
@@ -248,8 +248,6 @@ extension UDPNetwork {
                 // Members that join no groups never say that, unless they lie.
                 if packets != nil, reply.lacksUnicast, options.joinedLanes != 0 { renewSocket(.control, to: from) }
             }
-        } else if kind == .rateAdvice, let advice = RateAdvice(reading: body.bytes) {
-            advised.pacer.advised(advice.rates[options.origin.me.index], by: from, now: now)
         } else if kind == .pathQuestion, let question = PathQuestion(reading: body.bytes),
             messageBytes >= question.datagramBytes(ipBytes: options.ipBytes)
         {

@@ -5,10 +5,6 @@ import Glibc
 import TriremeCore
 
 extension UDPNetwork {
-    public var level: UInt8 {
-        get { framing.level }
-        set { framing.level = newValue }
-    }
     public var history: UInt64? {
         get { framing.history }
         set { framing.history = newValue }
@@ -88,8 +84,6 @@ extension UDPNetwork {
     /// Hands datagrams to the kernel, oldest batch first, until none waits, the slots are used up or the ring is full.
     mutating func pump() {
         while let index = transmissions.waiting.first {
-            // Only between frames: a frame's fragments arrive together or not at all.
-            guard transmissions[index].offset > 0 || advised.pacer.mayLeave(now: now) else { return }
             guard issueOne(index) else { return }
             if transmissions[index].destinations == 0 { _ = transmissions.waiting.pop() }
         }
@@ -115,9 +109,6 @@ extension UDPNetwork {
                 ) { batchSlots.append(slot, $0, $1) }
             }
         guard submit(batchSlot: slot, to: member, as: .sendBatch) else { return false }
-        if transmission.isAtEnd, transmission.destinations.nonzeroBitCount == 1 {
-            advised.pacer.left(bytes: transmission.frameBytes, to: transmission.receivers, now: now)
-        }
         if byMulticast, fragments == 0 { openBehind(bytes, slot: slot) }
         transmission.inFlight += 1
         let destination = transmission.destinations & (0 &- transmission.destinations)
@@ -156,15 +147,10 @@ extension UDPNetwork {
         counters.batchBytesSent &+= UInt64(bytes)
     }
 
-    /// Stamps and encrypts a frame before its first send. False if that has to wait for a completion.
+    /// Encrypts a frame before its first send. False if that has to wait for a completion.
     private mutating func prepare(_ index: Int) -> Bool {
         var transmission = transmissions[index]
         defer { transmissions[index] = transmission }
-        if packetSends != nil, level < Versions.receiptLevel, !transmission.isStamped {
-            // Later copies of the frame carry the time of the first: the kernel may be reading it.
-            framing.stamp(transmissions.header(index), sentAt: trm_realtime_nanoseconds())
-            transmission.isStamped = true
-        }
         if let encrypted = transmission.encrypted, encrypted.plan != plan {
             // The socket cuts elsewhere now, so the frame begins again.
             guard transmission.inFlight == 0 else { return false }
@@ -202,16 +188,7 @@ extension UDPNetwork {
     // MARK: pacing
 
     public mutating func pace(by terms: PacingTerms) {
-        advised.pacer.heed(terms.acceptors, now: now)
         packetSends?.transport.follow(terms)
-    }
-
-    mutating func send(_ advice: RateAdvice) {
-        counters.advicesSent &+= 1
-        withUnsafeTemporaryAllocation(byteCount: RateAdvice.bytes, alignment: 8) { body in
-            advice.write(to: body.baseAddress!)
-            multicast(.rateAdvice, UnsafeRawBufferPointer(body))
-        }
     }
 
     // MARK: probes

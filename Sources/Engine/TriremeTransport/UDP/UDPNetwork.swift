@@ -29,7 +29,6 @@ public struct UDPNetwork: Network, ~Copyable {
     public internal(set) var probes: ProbeState
     /// `nil` on loopback, which has no queues and loses no single packets.
     let packetSends: PacketSends?
-    package internal(set) var advised: AdvisedPacing
 
     let ring: OpaquePointer
     var sockets: Sockets
@@ -146,7 +145,6 @@ public struct UDPNetwork: Network, ~Copyable {
         self.options = options
         founderAddress = options.members.first { $0.id == ReplicaID(0) }?.address
         self.pieces = pieces
-        advised = AdvisedPacing(ramps: paces, now: now)
         self.ring = ring
         self.now = now
         let me = options.origin.me
@@ -285,14 +283,11 @@ public struct UDPNetwork: Network, ~Copyable {
 
     /// When ``tick(now:)`` has something to do. At rest, probes and their replies wait for the next heartbeat.
     public var deadline: UInt64 {
-        min(isResting ? .max : watchAt, advised.deadline(now: now), packetSends?.transport.deadline ?? .max)
+        min(isResting ? .max : watchAt, packetSends?.transport.deadline ?? .max)
     }
 
-    public var isBackedUp: Bool { packets?.isBackedUp ?? !advised.pacer.mayLeave(now: now) }
-    public var patienceNanoseconds: UInt64 { advised.advisor.patienceNanoseconds }
-    public var linkBytesPerSecond: UInt64 { packets?.linkBytesPerSecond ?? advised.pacer.advice }
-    /// The rate to which this replica keeps; 0: no limit.
-    public var paceBytesPerSecond: UInt64 { packets?.linkBytesPerSecond ?? advised.pacer.bytesPerSecond }
+    public var isBackedUp: Bool { packets?.isBackedUp ?? false }
+    public var linkBytesPerSecond: UInt64 { packets?.linkBytesPerSecond ?? 0 }
 
     /// Looks after the paths, sends probes and replies that are due, and tries again what a full submission ring or an error held up. Every
     /// turn: it costs a few comparisons when there is nothing.
@@ -306,9 +301,6 @@ public struct UDPNetwork: Network, ~Copyable {
         if let transport = packetSends?.transport {
             transport.beginTurn(now: now)
             changeWays(transport)
-            if let advice = advised.tick(now: now) { send(advice) }
-        } else {
-            advised.pacer.tick(now: now)
         }
         // Greetings need no deadline: a status is due more often.
         while let due = framing.encryption?.greetingDue(now: now) {

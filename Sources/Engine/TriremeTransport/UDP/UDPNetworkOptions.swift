@@ -48,8 +48,6 @@ public struct UDPNetworkOptions: Sendable {
     public var unicastOnly = false
     /// Batches are spread over time where a link is full. Nil: everywhere but on loopback, which has no queue.
     public var paces: Bool?
-    /// From this cluster version on, a network that paces sends numbered packets, and expects receipts.
-    public var packetLevel: UInt8 = Versions.receiptLevel
     /// GSO and GRO, where fragments are needed.
     public var segmentationOffload = true
     public var receiveOffload = true

@@ -4,9 +4,7 @@ import CTrireme
 import TriremeCore
 
 ///     0 … 39 as every datagram | 40 generation u64 | 48 sequence u64 | 56 count u32 | 60 stride u32 | 64 digest u64
-///     72 when it was sent u64, 0 where nobody measures | 80 … 127 zero: room for encryption
-///
-/// From ``Versions/receiptLevel`` on, a batch that is one packet has its ``PacketTag`` in the place of the time.
+///     72 ``PacketTag`` u32, where the batch is one packet | 80 … 127 zero: room for encryption
 ///
 /// With a ``BatchDue``, the upper half of the count has its lead, and the upper 24 bits of the word at 72 have its time.
 public enum BatchHeader {
@@ -21,27 +19,20 @@ public enum BatchHeader {
         bytes.store(batch.stride, at: 60)
         bytes.store(batch.digest, at: 64)
         (bytes + 72).initializeMemory(as: UInt8.self, repeating: 0, count: Limits.headerBytes - 72)
-        bytes.store(UInt64(batch.due.timeField) << sentBits, at: 72)
+        bytes.store(UInt64(batch.due.timeField) << dueShift, at: 72)
         DatagramHeader.seal(bytes, count: Limits.headerBytes)
     }
 
-    /// Notes when the frame leaves, in nanoseconds of the sender's clock since 1970, and seals it anew.
-    public static func stamp(_ bytes: UnsafeMutableRawPointer, sentAt: UInt64) {
-        let view = UnsafeRawBufferPointer(start: bytes, count: Limits.headerBytes)
-        let kept = view.bytes.word16(58) == 0 ? 0 : UInt64.max << sentBits
-        bytes.store(view.bytes.word64(72) & kept | sentAt & ~kept, at: 72)
+    /// Seals the header anew.
+    static func add(_ tag: PacketTag, to bytes: UnsafeMutableRawPointer) {
+        bytes.store(tag.word, at: 72)
         bytes.store(UInt32(0), at: 32)
         DatagramHeader.seal(bytes, count: Limits.headerBytes)
     }
-    /// Of the sending time, beside a due time.
-    @inlinable static var sentBits: UInt64 { 64 - BatchDue.timeBits }
-    @inlinable public static func sentAt(_ bytes: RawSpan) -> UInt64 {
-        bytes.word16(58) == 0 ? bytes.word64(72) : bytes.word64(72) & ~(.max << sentBits)
-    }
-    /// Completes such a sending time, by a time that is less than nine minutes from it.
-    package static func wholeTime(_ low: UInt64, near time: UInt64) -> UInt64 {
-        time &+ UInt64(bitPattern: Int64(bitPattern: (low &- time) << BatchDue.timeBits) >> BatchDue.timeBits)
-    }
+    /// Where a due time begins in the word at 72.
+    @inlinable static var dueShift: UInt64 { 64 - BatchDue.timeBits }
+    /// Release 0.9.0 writes a time in the tag's place until it has seen this cluster version in force.
+    static var tagLevel: UInt8 { 16 }
 
     /// What bytes 28 ..< 80 say; `bytes` has at least 128 and its checksum was verified.
     @inlinable public static func read(_ bytes: RawSpan) -> BatchDescriptor {
@@ -51,7 +42,7 @@ public enum BatchHeader {
             payloadBytes: bytes.word32(28), payloadChecksum: bytes.word32(36), count: UInt32(bytes.word16(56)),
             stride: bytes.word32(60), digest: bytes.word64(64))
         if bytes.word16(58) != 0 {
-            batch.due = BatchDue(timeField: UInt32(bytes.word64(72) >> sentBits), leadField: bytes.word16(58))
+            batch.due = BatchDue(timeField: UInt32(bytes.word64(72) >> dueShift), leadField: bytes.word16(58))
         }
         return batch
     }

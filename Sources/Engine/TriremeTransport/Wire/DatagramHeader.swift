@@ -41,8 +41,6 @@ public struct DatagramOrigin: Equatable, Sendable {
     /// The engine within the process (ARCHITECTURE, principle 9), not a multicast address.
     public var group: UInt16
     public var me: ReplicaID
-    /// The version that its datagrams name.
-    public var level: UInt8 = 1
 
     public init(cluster: DatagramCluster, group: UInt16, me: ReplicaID) {
         self.cluster = cluster
@@ -108,7 +106,8 @@ public struct DatagramHeader: Equatable, Sendable {
     ) {
         // The checksum reads whole words. It would wait for narrower stores to reach the cache.
         let names =
-            UInt64(origin.level) | UInt64(kind.rawValue) << 8 | UInt64(origin.me.rawValue) << 16 | UInt64(lane.rawValue)
+            UInt64(Versions.baseLevel) | UInt64(kind.rawValue) << 8 | UInt64(origin.me.rawValue) << 16 | UInt64(
+                lane.rawValue)
             << 24
         bytes.store(UInt64(WireFormat.magic) | names << 32, at: 0)
         bytes.store(origin.cluster.low, at: 8)

@@ -14,7 +14,7 @@ extension RespConnection {
         guard command.count + KeyValueSessionCommand.headerBytes <= loop.commandBytesMaximum else {
             return refuse(RespError.oversize(limitBytes: loop.commandBytesMaximum - KeyValueSessionCommand.headerBytes))
         }
-        waiting.hasCommandsBefore = route.way(isRead: false, mayUseLog: false) == .later
+        waiting.hasCommandsBefore = route.way(isRead: false) == .later
         guard !waiting.hasCommandsBefore else { return false }
         let bytes = KeyValueSessionCommand(
             session: envelope.session, shard: sessions.foreignShard ?? node.shard, number: envelope.number,

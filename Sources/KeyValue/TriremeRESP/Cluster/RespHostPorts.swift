@@ -10,7 +10,6 @@ package final class RespHostPorts: Sendable {
         let commandBytesMaximum: Int
         let queryBytesMaximum: Int
         var copies: ClosedRange<Int> { 1...1 }
-        var readsMayUseLog: Bool { true }
         func makeClient(copies: Int, onOutcomes: @escaping @Sendable () -> Void) -> any RespClient {
             ReplicaClients.Portless()
         }

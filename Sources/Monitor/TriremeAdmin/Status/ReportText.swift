@@ -151,9 +151,6 @@ package enum ReportText {
     /// Why compression is not in force, where a member wants it.
     private static func compressionObstacle(_ report: ReplicaReport) -> String? {
         guard !report.versions.compresses, report.members.contains(where: \.knows.compresses) else { return nil }
-        guard report.versions.level >= Versions.compressionLevel else {
-            return "it needs level \(Versions.compressionLevel)"
-        }
         let obstacles = report.ids.map { ($0, report.members[$0]) }.compactMap { id, member in
             !member.isHeard
                 ? "replica \(id) is not heard"

@@ -164,13 +164,9 @@ struct ServedMember: Sendable {
         configuration.adopt(profile: profile)
         if skipsLost { configuration.skipsLostCommands = true }
         configuration.alwaysRefusesOnDivergence = true
-        // Whoever holds the level back wants a way back, and programs below level 7 lack version 3 of the key-value store.
-        // Those below level 9 lack version 4, those below level 14 version 6, and those below level 18 version 7.
-        // Those below level 21 lack version 8, and have versions 5 to 7 only in a shard without partitions.
-        if let level = configuration.level, level < 21 {
-            let hasSteps = !configuration.shards.isEmpty && configuration.partitions == 1
-            configuration.offeredVersion =
-                level < 7 ? 2 : level < 9 ? 3 : !hasSteps ? 4 : level < 14 ? 5 : level < 18 ? 6 : 7
+        // Whoever sets `level` wants a way back to release 0.9.0, which has store versions 5 to 7 only in a shard without partitions.
+        if configuration.level != nil {
+            configuration.offeredVersion = !configuration.shards.isEmpty && configuration.partitions == 1 ? 7 : 4
         }
     }
 

@@ -67,7 +67,7 @@ final class StoreWatch {
     }
 
     private static func hasLimits(_ report: ReplicaReport) -> Bool {
-        report.versions.level >= KeyValueQuota.firstLevel && report.versions.machine >= KeyValueQuota.firstVersion
+        report.versions.machine >= KeyValueQuota.firstVersion
     }
 
     private func note(_ report: ReplicaReport, _ quota: KeyValueQuota) -> StoreNote {

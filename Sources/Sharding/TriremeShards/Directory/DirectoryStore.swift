@@ -7,8 +7,6 @@ final class DirectoryStore: Sendable {
     static let answers: Wire<DirectoryAnswer> = TransactionCoding.wire()
     /// Askers repeat their questions, which must not pile up before a slow disk.
     private static let waitingMaximum: Int = 32
-    /// From this cluster version on, no release without a directory can return.
-    private static let level: Int = 14
 
     private struct State {
         var copy: DirectoryCopy
@@ -140,8 +138,6 @@ final class DirectoryStore: Sendable {
         }
         if copy.version > before.copy.version { copy.directory.map(before.onChange) }
         switch (question, answer) {
-        case (.survey, .upToDate) where before.file.level ?? Self.level < Self.level:
-            return .unable("level holds its cluster version back")
         case (.survey, .upToDate) where isStored:
             return .survey(incarnation: copy.incarnation, file: Directory(of: before.file))
         case (.survey, .upToDate),

@@ -15,7 +15,7 @@ extension World {
             if phase != .faults || random.below(4) > 0 { bringMachine(to: node) }
         }
         if let asked = memberOperator.pursue(among: members.filter(\.isUp), now: queue.now) { wake(asked, after: 0) }
-        guard phase == .faults, entries.cut(entries.highest).versions.level >= Versions.shapeLevel else { return }
+        guard phase == .faults else { return }
         if random.below(4) == 0 { restartRemoved(random.pick(nodes)) }
         let aimedAt = MemberSet(members.filter { !$0.isUp || $0.role == .sequencer }.map(\.replica.index))
         if let request = memberOperator.draw(in: epoch, lost: lostMembers, aimedAt: aimedAt) { prepare(request) }

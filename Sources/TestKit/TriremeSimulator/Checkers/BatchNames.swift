@@ -73,13 +73,11 @@ package final class BatchNames {
         if batch.isEmpty { emptyBatches += 1 }
         if batch.isCompressed { compressedBatches += 1 }
     }
-    /// An older release would hand an empty batch to its state machine. It stops before the slot that raises the cluster version.
+    /// A batch that is sealed before the order has the base level could get a slot with older rules.
     ///
     /// - Parameter level: the highest cluster version that is decided.
-    package func checkEmptyBatches(level: UInt8) {
-        referee.demand(
-            emptyBatches == 0 || level >= Versions.emptyBatchLevel, "an empty batch is sent at cluster version \(level)"
-        )
+    package func checkBatches(level: UInt8) {
+        referee.demand(contents.isEmpty || level >= Versions.baseLevel, "a batch is sent at cluster version \(level)")
     }
     /// A member without LZ4 stops before the slot that switches compression on.
     func checkCompressedBatches(decided: Versions) {

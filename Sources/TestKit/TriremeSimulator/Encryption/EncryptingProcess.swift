@@ -67,7 +67,6 @@ final class EncryptingProcess {
     /// The message as it crosses the wire. A plain batch stays whole: ``Framings`` cuts those.
     func datagrams(_ message: Datagram, for recipients: UInt16) -> [[UInt8]] {
         guard encrypts else { return [Array(message.message)] }
-        framing.level = message.level
         guard message.kind == .batch else {
             framing.write(
                 message.kind, UnsafeRawBufferPointer(start: message.bytes, count: message.length), for: recipients,

@@ -11,8 +11,6 @@ package struct Datagram {
     package var kind: DatagramKind
     package var from: ReplicaID
     package var batch: BatchDescriptor
-    /// The version that its header names.
-    package var level: UInt8 = 1
     /// The history that its header names.
     var history: UInt64 = 0
     /// The machines to which the switch forwards it.
@@ -50,7 +48,7 @@ package final class DatagramPool {
 
     /// A copy of `bytes` with one hold, the caller's.
     package func take(
-        _ kind: DatagramKind, from: ReplicaID, batch: BatchDescriptor, level: UInt8 = 1,
+        _ kind: DatagramKind, from: ReplicaID, batch: BatchDescriptor,
         copying bytes: UnsafeRawBufferPointer
     ) -> UInt32 {
         precondition(bytes.count <= bytesEach, "a datagram longer than any may be")
@@ -63,7 +61,7 @@ package final class DatagramPool {
         place.pointee.kind = kind
         place.pointee.from = from
         place.pointee.batch = batch
-        (place.pointee.level, place.pointee.history) = (level, 0)
+        place.pointee.history = 0
         return index
     }
     package func hold(_ index: UInt32) { places[Int(index)].holds += 1 }

@@ -18,14 +18,10 @@ package final class Endpoint {
     let wire: Wire
     /// In the encrypted mix.
     let process: EncryptingProcess?
-    let link: PacedLink?
     /// Where batches travel as packets.
     @exclusivity(unchecked) private(set) var port: PacketPort?
     /// Bytes of a batch's payload that its buffers hold.
     var payloadRoom = Int.max
-    /// The level of the datagrams that it sends, and the highest that its program reads.
-    var level: UInt8 = 1
-    var newestLevel = Versions.newestLevel
     /// See ``Network/history``.
     @exclusivity(unchecked) var history: UInt64? = 0
     private(set) var lastHistory: UInt64 = 0
@@ -49,7 +45,6 @@ package final class Endpoint {
         self.incarnation = incarnation
         others = MemberSet.first(wire.members).subtracting(MemberSet([replica.index]))
         process = wire.encryption?.start(replica)
-        link = wire.paces ? PacedLink(now: wire.queue.now) : nil
         // Notes about what has left are never lost, so there is room for many beyond the datagrams.
         items = .allocate(capacity: Self.capacity * 4)
         if !wire.packetMTUs.isEmpty {
@@ -102,10 +97,6 @@ package final class Endpoint {
     /// Puts an arriving datagram into the inbox. False where it is lost for want of room.
     func accept(_ index: UInt32) -> Bool {
         guard count < Self.capacity else { return false }
-        guard wire.pool[index].level <= newestLevel else {
-            wire.counts.refused[Refusal.version.rawValue] += 1
-            return false
-        }
         guard wire.pool[index].kind != .fragment else {
             append(Item(kind: .packet, index: index, arrivedAt: wire.queue.now))
             return true
@@ -173,17 +164,16 @@ package final class Endpoint {
             handed!.append((frame, Int(batch.payloadBytes)))
             image?.writtenFrames?.remove(frame)
         }
-        return link?.passes(item.arrival, at: self) == false || port?.passes(item.arrival) == false ? nil : item.arrival
+        return port?.passes(item.arrival) == false ? nil : item.arrival
     }
 
     func send(_ batch: BatchDescriptor, _ payload: UnsafeRawPointer, on route: Route, token: UInt32) {
         let member = route.member
-        if let port, level >= Versions.receiptLevel {
+        if let port {
             wire.watch(batch, payload, from: self, to: member)
             return port.send(batch, payload, on: route, token: token)
         }
-        guard let link else { return wire.send(batch, payload, from: self, to: member, token: token) }
-        link.send(PacedLink.Frame(batch: batch, payload: payload, receiver: member, token: token), from: self)
+        wire.send(batch, payload, from: self, to: member, token: token)
     }
 }
 
@@ -197,10 +187,6 @@ package struct SimulatedNetwork: Network, ~Copyable {
     }
     package mutating func takeBuffer() -> UInt32? { endpoint.takeBuffer() }
     package var wantsBuffers: Bool { endpoint.wantsBuffers }
-    package var level: UInt8 {
-        get { endpoint.level }
-        set { endpoint.level = newValue }
-    }
     package var history: UInt64? {
         get { endpoint.history }
         set { endpoint.history = newValue }
@@ -213,14 +199,13 @@ package struct SimulatedNetwork: Network, ~Copyable {
     }
     /// Whenever there is no multicast the links are full.
     package var linkBytesPerSecond: UInt64 {
-        endpoint.wire.isMulticastSilent ? 1 : packets?.linkBytesPerSecond ?? endpoint.link?.advised.pacer.advice ?? 0
+        endpoint.wire.isMulticastSilent ? 1 : packets?.linkBytesPerSecond ?? 0
     }
     package var isBackedUp: Bool {
-        packets?.isBackedUp ?? (endpoint.link?.advised.pacer.mayLeave(now: endpoint.wire.queue.now) == false)
+        packets?.isBackedUp ?? false
     }
-    package var packets: PacketTransport? { level >= Versions.receiptLevel ? endpoint.port?.transport : nil }
+    package var packets: PacketTransport? { endpoint.port?.transport }
     package mutating func endSending() { endpoint.port?.endSending() }
-    package var patienceNanoseconds: UInt64 { endpoint.link?.advised.advisor.patienceNanoseconds ?? 0 }
     package mutating func multicast(_ kind: DatagramKind, _ body: UnsafeRawBufferPointer) {
         endpoint.port?.addressed = endpoint.others
         endpoint.wire.send(kind, body, from: endpoint, to: nil)
@@ -248,7 +233,6 @@ package struct SimulatedNetwork: Network, ~Copyable {
         if endpoint.others.isEmpty { endpoint.wire.names.isAlone(endpoint.replica) }
     }
     package mutating func pace(by terms: PacingTerms) {
-        endpoint.link?.heed(terms.acceptors, now: endpoint.wire.queue.now)
         endpoint.port?.transport.follow(terms)
     }
     package mutating func next() -> Arrival? { endpoint.next() }

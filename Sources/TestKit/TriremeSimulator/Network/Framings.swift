@@ -43,7 +43,7 @@ final class Framings {
     /// Completes ``Datagram/message`` as its sender would.
     func writeHeader(of datagram: Datagram) {
         let (sender, header) = (datagram.from.index, datagram.message.baseAddress!)
-        (framings[sender].level, framings[sender].history) = (datagram.level, datagram.history)
+        framings[sender].history = datagram.history
         guard datagram.kind != .batch else { return framings[sender].write(datagram.batch, to: header) }
         let body = UnsafeRawBufferPointer(start: datagram.bytes, count: datagram.length)
         framings[sender].write(datagram.kind, body, to: header)
@@ -62,7 +62,6 @@ final class Framings {
     func receiveBatch(_ datagram: Datagram, at receiver: ReplicaID, into buffer: ProvidedBuffer) -> Arrival? {
         free.push(buffer)
         defer { _ = free.pop() }
-        framings[datagram.from.index].level = datagram.level
         framings[datagram.from.index].history = datagram.history
         framings[receiver.index].history = datagram.history
         var offset = 0

@@ -122,7 +122,6 @@ final class PacketPort {
     private func sendRuns(isTurnOver: Bool) {
         let wire = endpoint.wire
         while let run = transport.nextRun(framing.slicing, isTurnOver: isTurnOver, now: now) {
-            framing.level = endpoint.level
             let count = write(run)
             func send(to member: ReplicaID?) {
                 for offset in stride(from: 0, to: count, by: framing.plan.segmentBytes) {

@@ -17,7 +17,7 @@ extension Wire {
     func overhear(_ datagram: Datagram, from source: IPAddress, to: ReplicaID? = nil, at time: UInt64) {
         guard !isDeaf, datagram.from.index < members else { return }
         let index = pool.take(
-            datagram.kind, from: datagram.from, batch: datagram.batch, level: datagram.level,
+            datagram.kind, from: datagram.from, batch: datagram.batch,
             copying: UnsafeRawBufferPointer(start: datagram.bytes, count: datagram.length))
         if datagram.kind != .fragment { framings.writeHeader(of: pool[index]) }
         for member in 0..<members where member != datagram.from.index && (to == nil || to?.index == member) {

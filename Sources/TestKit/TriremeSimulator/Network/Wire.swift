@@ -77,7 +77,6 @@ package final class Wire {
     var archive: Archive?
     let framings: Framings
     var encryption: EncryptedWire?
-    var paces: Bool = false
     var rates: LinkRates?
     /// The MTUs that the senders take in turn. Empty: batches travel whole, as on loopback.
     package var packetMTUs: [Int] = []
@@ -87,7 +86,6 @@ package final class Wire {
     /// For tests: says which datagram is lost on the way to which machine.
     var drops: ((Datagram, Int) -> Bool)?
     /// Where replicas pace: when each batch in the pool was sent.
-    private var sentAt: [UInt32: UInt64] = [:]
     /// Another cluster in the same multicast group (Wire+Strangers.swift); whether this one hears it.
     var neighbour: Wire?
     var isDeaf = false
@@ -147,7 +145,7 @@ package final class Wire {
             body.count <= Limits.controlBodyBytes,
             "replica \(from.replica) sends a \(kind) of \(body.count) bytes; \(Limits.controlBodyBytes) fit")
         demand(
-            kind.rawValue >= 16 || kind == .rateAdvice || kind == .receipt || kind == .slowLinks,
+            kind.rawValue >= 16 || kind == .receipt || kind == .slowLinks,
             "replica \(from.replica) sends a \(kind), which is the transport's")
         if kind == .loneBatch, let lone = LoneBatch.decode(body) {
             _ = watch(lone.batch, lone.payload, from: from, to: nil)
@@ -158,7 +156,7 @@ package final class Wire {
         } else if isWatched {
             witness.sent(kind, body, from: from.replica)
         }
-        let index = pool.take(kind, from: from.replica, batch: .none, level: from.level, copying: body)
+        let index = pool.take(kind, from: from.replica, batch: .none, copying: body)
         pool[index].history = from.history ?? 0
         framings.writeHeader(of: pool[index])
         encryption?.note(index, from: from.process!, to: to)
@@ -181,7 +179,7 @@ package final class Wire {
     }
     /// Sends a datagram as the framing has made it.
     func send(packet: UnsafeRawBufferPointer, of run: PacketRun, from: Endpoint, to: ReplicaID?) {
-        let index = pool.take(.fragment, from: from.replica, batch: .none, level: from.level, copying: packet)
+        let index = pool.take(.fragment, from: from.replica, batch: .none, copying: packet)
         counts.packets += 1
         encryption?.note(packet: index, of: run, from: from.process!)
         dispatch(index, from: from, to: to)
@@ -218,10 +216,9 @@ package final class Wire {
     func send(_ batch: BatchDescriptor, _ payload: UnsafeRawPointer, from: Endpoint, to: ReplicaID?, token: UInt32) {
         let bytes = UnsafeRawBufferPointer(start: payload, count: Int(batch.payloadBytes))
         let isWhole = watch(batch, payload, from: from, to: to)
-        let index = pool.take(.batch, from: from.replica, batch: batch, level: from.level, copying: bytes)
+        let index = pool.take(.batch, from: from.replica, batch: batch, copying: bytes)
         pool[index].history = from.history ?? 0
         framings.writeHeader(of: pool[index])
-        if paces { sentAt[index] = queue.now }
         if isWhole {
             encryption?.note(index, from: from.process!, to: to)
             dispatch(index, from: from, to: to)
@@ -347,9 +344,6 @@ package final class Wire {
             return false
         }
         counts.delivered += 1
-        if paces, pool[index].kind == .batch {
-            endpoint.link?.noteBatch(pool[index], sentAt: sentAt[index] ?? 0, now: queue.now)
-        }
         return true
     }
     /// A batch has left its sender's memory, if that sender still lives.

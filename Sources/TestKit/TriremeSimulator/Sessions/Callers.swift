@@ -150,7 +150,7 @@ final class Callers {
                 requests[tag].refusalsOfWitnesses += 1
                 if request.refusalsOfWitnesses > 30 { continue }
             }
-            if refusal == .noEnvelopes { book.counts.refusedEnvelopes += 1 }
+
             if refusal == nil {
                 if let former = request.sentTo, former != replica { book.counts.retries += 1 }
                 requests[tag].sentTo = replica
@@ -206,8 +206,8 @@ final class Callers {
             case .control(let control, let caller): take(outcome, of: control, request, for: caller)
             }
         guard isFinal else {
-            if case .refused(let refusal) = outcome, !request.isAnswered {
-                if refusal == .noEnvelopes { book.counts.refusedEnvelopes += 1 }
+            if case .refused = outcome, !request.isAnswered {
+
                 send(tag, after: request.timeoutNanoseconds + Self.targetNanoseconds)
             }
             return

@@ -33,7 +33,6 @@ package struct SessionCounts: Sendable {
     /// Outcomes that told of a session's end, and openings beyond the limit.
     package var tooLate = 0
     package var tooMany = 0
-    package var refusedEnvelopes = 0
     package var timers = 0
     package var largeCommands = 0
     /// Large commands whose first pieces came with a snapshot.

@@ -26,10 +26,10 @@ final class SimulatedShard {
     var replicas: Int { world.nodes.count }
     /// Its faults are over, and it has executed all that it was asked for.
     var isHealed: Bool { world.phase == .done }
-    /// Whether a quorum is left, and the cluster version has empty batches for subscribers.
+    /// Whether a quorum is left.
     var canOrder: Bool {
         !world.excuses.contains(.tooFewDisks)
-            && world.entries.cut(world.entries.highest).versions.level >= Versions.envelopeLevel
+
     }
 
     /// `nil` while that replica is down.

@@ -52,7 +52,7 @@ package final class SwitchedCluster {
             )
             wake(id.index, at: 0)
         }
-        let isUp = run(seconds: 10) { members.allSatisfy { $0.endpoint.level >= Versions.receiptLevel } }
+        let isUp = run(seconds: 10) { members.allSatisfy { $0.engine.report().versions.level >= Versions.baseLevel } }
         precondition(isUp, "the cluster version does not rise")
     }
 

@@ -31,15 +31,10 @@ package final class EngineParticipant: Participant {
         birth.endpoint.payloadRoom = pool.batchBytes - Limits.headerBytes
         clients = birth.clients
         gateway = clients.connect(to: birth.application, pool: pool, windowBatches: settings.inFlightMaximum)
-        var hidesVersions = false
         engine = try Engine.open(
             settings, network: SimulatedNetwork(birth.endpoint), pool: pool, application: application,
             gateway: gateway,
-            openLog: { recovered in
-                let log = try Self.openLog(birth, steps, into: &recovered)
-                hidesVersions = !birth.program.knows.covers(log.snapshotDescription?.cut.versions ?? .first)
-                return log
-            })
+            openLog: { try Self.openLog(birth, steps, into: &$0) })
         if let steps {
             steps.started(as: generation, core: engine.core)
             engine.show(to: steps)
@@ -47,9 +42,6 @@ package final class EngineParticipant: Participant {
             clients.steps = steps
         }
         engine.start()
-        birth.endpoint.wire.demand(
-            !hidesVersions || birth.scenario.frail.contains(birth.replica),
-            "replica \(birth.replica) starts an older release on a newer snapshot")
     }
 
     private static func openLog(_ birth: Birth, _ steps: ProcessSteps?, into recovered: inout RecoveredState) throws
@@ -74,7 +66,7 @@ package final class EngineParticipant: Participant {
             quorums: birth.scenario.quorums, options: birth.scenario.logOptions
         ) { (event) throws(StorageError) in
             steps?.read(event)
-            try recovered.take(birth.program.read(event))
+            try recovered.take(event)
         }
     }
 

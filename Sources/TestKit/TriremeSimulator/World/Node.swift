@@ -61,7 +61,7 @@ final class Node {
     /// Lives in a row that made no snapshot durable.
     var livesWithoutSnapshot = 0
     /// What runs there, and whether nothing but the newest program does any more.
-    var program = Program.only
+    var program = Program.older
     var needsNewest = false
     /// What its file said at the last start.
     var fileSettings: FileSettings?

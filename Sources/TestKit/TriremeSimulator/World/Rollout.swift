@@ -1,7 +1,5 @@
 // Clusters in which replicas run programs of different versions, and are upgraded one by one (PROTOCOL §10).
 import TriremeCore
-import TriremeRuntime
-import TriremeStorage
 
 /// What the program of one life speaks and executes, and what of it the operator lets it offer.
 package struct Program: Equatable, Sendable {
@@ -9,35 +7,10 @@ package struct Program: Equatable, Sendable {
     package var offers: Versions
 
     static func offering(_ versions: Versions) -> Program { Program(knows: versions, offers: versions) }
-    /// Knows no level but the first, as the first release does.
-    static let older = Program.offering(.first)
+    /// Knows only the first version of the state machine.
+    static let older = Program.offering(.base)
     static let newest = Program.offering(Versions(level: Versions.newestLevel, machine: 2))
-    /// Where nobody upgrades anything.
-    static let only = Program(knows: Versions(level: Versions.newestLevel, machine: 1), offers: .first)
 
-    /// Whether it can read a record: the first release refuses a log with an item that it does not know.
-    private func reads(_ item: LogItem) -> Bool {
-        switch item {
-        case .versions: knows.level > 1
-        case .members: knows.level >= Versions.membershipLevel
-        case .closedStarts: knows.level >= Versions.readmissionLevel
-        case .vote(_, _, _, let entry), .decidedEntry(_, let entry):
-            entry.kind == .members
-                ? knows.level >= Versions.membershipLevel : knows.level > 1 || entry.kind != .configuration
-        case .promise, .outstanding, .closed, .decided: true
-        }
-    }
-    /// What it makes of what a start finds. It passes over the bytes of a snapshot's versions that it does not know.
-    func read(_ event: RecoveryEvent) throws(StorageError) -> RecoveryEvent {
-        switch event {
-        case .item(let item) where !reads(item):
-            throw StorageError(.version, "an item that this binary does not know")
-        case .snapshot(var snapshot) where knows.level == 1:
-            snapshot.cut.versions = .first
-            return .snapshot(snapshot)
-        default: return event
-        }
-    }
 }
 
 extension Scenario {
@@ -48,7 +21,7 @@ extension Scenario {
     }
     private func release(_ replica: ReplicaID, incarnation: Int) -> Program {
         if startsNewest || workload.sessions?.startsNewest ?? workload.reads?.startsNewest == true { return .newest }
-        guard isUpgraded else { return .only }
+        guard isUpgraded else { return .older }
         guard mix != .discordant else { return .newest }
         // In memory every restart forgets, so that nobody upgrades such a cluster.
         guard !isVolatile else { return seed % 2 == 0 || mix.changesMembers ? .newest : .older }
@@ -58,9 +31,8 @@ extension Scenario {
         }
         var random = CoreRandom(seed: seed &* 0x5851_F42D &+ UInt64(replica.index) << 40 &+ UInt64(incarnation))
         switch random.below(4) + UInt64(incarnation / 2) {
-        case 0: return .older
-        case 1: return .offering(Versions(level: Versions.newestLevel - UInt8(random.below(2)), machine: 1))
-        default: return random.below(16) == 0 ? Program(knows: Program.newest.knows, offers: .first) : .newest
+        case 0, 1: return .older
+        default: return random.below(16) == 0 ? Program(knows: Program.newest.knows, offers: .base) : .newest
         }
     }
 }

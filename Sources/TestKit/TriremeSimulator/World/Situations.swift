@@ -105,7 +105,6 @@ package struct Situations: Sendable {
     package var excusedRuns: Int = 0
     package var excuses: [Excuse: Int] = [:]
     /// Turns in which a receiver's advice limited a lane.
-    package var pacedTurns: Int = 0
     /// Clusters that have sent a packet.
     package var packetRuns: Int = 0
     /// How often a cluster came back under a lasting load.
@@ -170,7 +169,7 @@ package struct Situations: Sendable {
         ("retired numbers", \.sessions.retiredNumbers), ("past a deadline", \.sessions.expiredCommands),
         ("sessions expired", \.sessions.expiredSessions), ("sessions closed", \.sessions.closedSessions),
         ("told of an ended session", \.sessions.tooLate), ("too many sessions", \.sessions.tooMany),
-        ("envelopes refused", \.sessions.refusedEnvelopes), ("timers", \.sessions.timers),
+        ("timers", \.sessions.timers),
         ("large commands", \.sessions.largeCommands), ("restored between pieces", \.sessions.restoredPieces),
         ("restored with sessions", \.sessions.restoredSessions),
     ]
@@ -198,7 +197,7 @@ package struct Situations: Sendable {
         ("removed beside a successor", \.changes.removedBesideSuccessor),
         ("starts with a later file", \.changes.startsWithLaterFile),
         ("witnesses elected", \.changes.witnessElections),
-        ("snapshots copied by witnesses", \.changes.witnessSnapshots), ("paced turns", \.pacedTurns),
+        ("snapshots copied by witnesses", \.changes.witnessSnapshots),
         ("repeated packets", \.repeatedPackets),
     ]
     /// Of the sharded mix.

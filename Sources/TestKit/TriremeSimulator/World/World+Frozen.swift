@@ -32,9 +32,7 @@ extension World {
     }
 
     private func freeze(_ node: Node) {
-        // Below this level a thawed process is not shut out.
-        let isShutOut = members.allSatisfy { entries.cut($0.commitIndex).versions.level >= Versions.incarnationLevel }
-        guard isShutOut, frozen[node.replica.index] == nil else { return }
+        guard frozen[node.replica.index] == nil else { return }
         trace.note(queue.now, node.replica.index, "freezes, and another machine joins in its place")
         setAside(node)
         wire.witness.freezes(node.replica)

@@ -243,10 +243,6 @@ extension World {
     /// Every request has its outcome. Then, without further commands, every timer has fired and every session has expired everywhere.
     private var areCallersServed: Bool {
         guard let callers else { return true }
-        // A member that was given up holds the cluster version back.
-        if nodes.contains(where: \.isRetired), entries.cut(entries.highest).versions.level < Versions.envelopeLevel {
-            return true
-        }
         return callers.waitingCount == 0 && callers.book.pendingTimers == 0
             && nodes.allSatisfy { !serves($0) || ($0.execution as? SessionExecution)?.isAtRest == true }
     }

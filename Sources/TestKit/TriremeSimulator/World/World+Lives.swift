@@ -37,7 +37,6 @@ extension World {
             reads: reads, referee: referee, callers: callers, random: random.fork(), now: node.local(queue.now))
         clients.isOpen = phase == .faults
         node.program = program(of: node)
-        endpoint.newestLevel = node.program.knows.level
         node.endpoint = endpoint
         node.application = application
         node.execution = node.isWitness ? nil : execution(beside: application)

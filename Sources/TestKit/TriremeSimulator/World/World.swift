@@ -78,7 +78,8 @@ package final class World {
         wire.absent = MemberSet(scenario.members..<scenario.numbers)
         wire.witness.epochs = epochs
         wire.conditions = scenario.links
-        if !scenario.linkRates.isEmpty { (wire.paces, wire.rates) = (true, LinkRates(scenario.linkRates)) }
+        // Only packets are paced. Whole batches travel on loopback, which has no queues.
+        if scenario.sendsPackets, !scenario.linkRates.isEmpty { wire.rates = LinkRates(scenario.linkRates) }
         (wire.packetSwitch, wire.packetMTUs) = (scenario.packetSwitch, scenario.packetMTUs)
         wire.believesStrangers = scenario.believesStrangers
         wire.witness.frail = scenario.frail
@@ -217,17 +218,10 @@ package final class World {
             return
         }
         if let encryption = wire.encryption { encryption.greet(from: node.endpoint!, now: node.local(queue.now)) }
-        let (link, epoch) = (node.endpoint?.link, participant.epoch)
-        link?.tick(node.endpoint!)
         let local = node.local(queue.now)
         let due = node.endpoint!.turn(now: local) { participant.turn(now: local, wallClock: node.wall(queue.now)) }
         if node.frozenHears == nil { observe(node, participant) } else { observeThawed(node, participant) }
         guard node.isUp else { return }
-        if let link {
-            checkPace(of: node, link, epoch: epoch)
-            let time = link.dueAt(now: queue.now)
-            if time < .max { wake(node, after: max(time, queue.now + 200) - queue.now + 1) }
-        }
         if scenario.batchesPerSlowCommand > 0 { executeSlowly(node) }
         // In life a thread that has executed something wakes the reactor.
         if node.execution?.isBusy == true { wake(node, after: 2_000) }
@@ -312,9 +306,7 @@ package final class World {
         referee.demand(
             commit >= node.commitIndex,
             "replica \(node.replica) lowers its commit index from \(node.commitIndex) to \(commit)")
-        if wire.names.emptyBatches > 0 {
-            wire.names.checkEmptyBatches(level: entries.cut(entries.highest).versions.level)
-        }
+        if entries.raises == 0 { wire.names.checkBatches(level: entries.cut(entries.highest).versions.level) }
         if wire.names.compressedBatches > 0 {
             wire.names.checkCompressedBatches(decided: entries.cut(entries.highest).versions)
         }

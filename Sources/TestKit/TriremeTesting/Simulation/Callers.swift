@@ -163,7 +163,6 @@ final class Callers {
         case .command(let bytes, let deadline):
             envelope.deadline = deadline
             envelope.user = caller.user
-            if caller.user != nil, port.port.takesUsers != true { return .stalled(nil) }
             return bytes.withUnsafeBytes { port.submit($0, envelope, tag: tag) }
         case .query(let bytes, let mode): return bytes.withUnsafeBytes { port.read($0, mode: mode, tag: tag) }
         case .control(let control):

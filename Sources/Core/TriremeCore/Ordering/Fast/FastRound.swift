@@ -31,11 +31,6 @@ public struct FastRound: ~Copyable {
     // As a proposer (ReplicaCore+FastProposer.swift).
     var dueTimes: DueTimes = DueTimes()
     var leads: Leads = Leads()
-    /// Without due times: the position of the own lane that its latest proposal covers, and the slot of that.
-    var claimed = Position.empty
-    var claimedSlot: UInt64 = 0
-    /// Since when batches that this replica holds have waited with no slot under way.
-    var idleSince: UInt64?
 
     // As the sequencer (ReplicaCore+FastSequencer.swift).
     var closedAt: UInt64 = 0
@@ -63,9 +58,6 @@ public struct FastRound: ~Copyable {
     mutating func reset() {
         from = 0
         highest = 0
-        claimed = .empty
-        claimedSlot = 0
-        idleSince = nil
         dueTimes.noteGap()
     }
 }

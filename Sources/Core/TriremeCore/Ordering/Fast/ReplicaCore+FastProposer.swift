@@ -1,12 +1,10 @@
 // Who proposes what in half 0 (PROTOCOL §7).
 
 extension ReplicaCore {
-    /// Whether acceptors propose by due times. Before that, every origin proposes its own batches.
-    var hasDueTimes: Bool { versions.level >= Versions.dueLevel }
 
     /// A cut with an earlier time has waited for longer than distance and disks explain. Its commands' deadlines would be judged by that time.
     var staleBefore: UInt64 {
-        guard hasDueTimes, let time = clock.time else { return 0 }
+        guard let time = clock.time else { return 0 }
         return time
             - min(time, (timing.suspicionNanoseconds + 3 * timeouts.quorumRoundTrip + 2 * timeouts.disk) / 1_000)
     }
@@ -24,7 +22,7 @@ extension ReplicaCore {
         election.currentBallot.kind == .fast || configuration.ordering == .adaptive ? dueByLead : BatchDue()
     }
     private var dueByLead: BatchDue {
-        guard hasDueTimes, election.currentBallot.kind == .fast || fastMayPay, let time = clock.time else {
+        guard election.currentBallot.kind == .fast || fastMayPay, let time = clock.time else {
             return BatchDue()
         }
         return fast.leads.due(now: time)
@@ -32,7 +30,7 @@ extension ReplicaCore {
 
     @inline(never)
     mutating func noteDue(_ batch: BatchDescriptor) {
-        guard hasDueTimes, let time = clock.time else { return fast.dueTimes.noteGap() }
+        guard let time = clock.time else { return fast.dueTimes.noteGap() }
         fast.dueTimes.note(batch, now: time)
         if batch.lane != me {
             fast.leads.noteArrival(batch, now: time)
@@ -52,7 +50,7 @@ extension ReplicaCore {
     @inline(__always)
     mutating func proposeFast(into effects: inout Effects) {
         guard election.currentBallot.kind == .fast, fast.from > 0, recalling.isProven else { return }
-        if hasDueTimes { proposeDue(into: &effects) } else { proposeOwn(into: &effects) }
+        proposeDue(into: &effects)
     }
 
     /// The first slot that this replica has not seen proposed or voted for, from `from` on ◆. `nil` while the pipeline is full.
@@ -89,49 +87,11 @@ extension ReplicaCore {
         }
     }
 
-    /// Proposes this replica's own fresh batches, in the turn in which they leave.
-    private mutating func proposeOwn(into effects: inout Effects) {
-        // Those of the own lane that are neither decided nor in a proposal of this replica that may still win.
-        let isClaimed = fast.claimedSlot > learner.commitIndex
-        let known = isClaimed ? max(learner.committed[me.index], fast.claimed) : learner.committed[me.index]
-        var cut = Cut(epoch: epoch)
-        let own = lanes.held(me, above: known)
-        if known < own { cut[me.index] = own }
-        if election.role == .sequencer { takeUpIdle(into: &cut) }
-        guard !cut.isEmpty, let slot = freeSlot, let time = clock.time else { return }
-        cut.timestamp = time
-        if known < own {
-            fast.claimed = own
-            fast.claimedSlot = slot
-        }
-        propose(cut, inHalf0Of: slot, into: &effects)
-    }
-
     /// Slots that may be undecided in half 0: three quarters of those that a status can tell of. With fifteen lanes that is none,
     /// so every round is classic.
     var fastPipeline: UInt64 {
         let capacity = UInt64(VoteMarks.capacity(members: width))
         return capacity - capacity / 4
-    }
-
-    /// Batches whose owner does not propose them any more: the sequencer does, when nothing else has been under way for a while.
-    private mutating func takeUpIdle(into cut: inout Cut) {
-        guard fast.highest <= learner.commitIndex else {
-            fast.idleSince = nil
-            return
-        }
-        var reach = cut
-        for lane in 0..<width {
-            let held = lanes.held(ReplicaID(lane), above: learner.committed[lane])
-            if learner.committed[lane] < held { reach[lane] = held }
-        }
-        guard !reach.isEmpty else {
-            fast.idleSince = nil
-            return
-        }
-        let since = fast.idleSince ?? now
-        fast.idleSince = since
-        if now - since >= fastPatience { cut = reach }
     }
 
     /// A proposal of half 0 arrived.

@@ -35,8 +35,6 @@ extension ReplicaCore {
                 case .choosable: fast.counts.choosable += 1
                 case .join:
                     fast.counts.joins += 1
-                    // With due times, the next slots have those batches already.
-                    if !hasDueTimes { takeAlong(in: &entry) }
                     renewTime(of: &entry)
                 case .free, .classic: fast.counts.empty += 1
                 }
@@ -107,7 +105,7 @@ extension ReplicaCore {
     /// fast round little more than that collision does, so it does not wait for the suspicion timeout.
     var relievesSequencer: Bool {
         let (ballot, slot) = (election.currentBallot, learner.commitIndex + 1)
-        guard ballot.kind == .fast, hasDueTimes, fast.from > 0, slot <= fast.highest, ballot.owner != me,
+        guard ballot.kind == .fast, fast.from > 0, slot <= fast.highest, ballot.owner != me,
             !isProposed(slot, in: ballot), timeouts.hasMissedHeartbeat(ballot.owner, now: now), mayPromise
         else { return false }
         var (others, confirming) = (punctualVoters, MemberSet())
@@ -123,17 +121,6 @@ extension ReplicaCore {
         var count = VoteCount()
         return fit.member(after: ballot.owner) == me && mayElect(confirming) && membership.quorums.isClassic(confirming)
             && !answers(slot, ballot, awaiting: others, into: &count).isOpen
-    }
-
-    /// Nothing of half 0 can be decided, so the slot is free and any cut may be proposed: the join takes along what this replica holds,
-    /// as a classic cut would. Else an origin whose proposals always come a little later than the others' would lose every slot.
-    private func takeAlong(in entry: inout Entry) {
-        var cut = Cut(epoch: epoch)
-        for lane in 0..<width {
-            let reach = reach(ReplicaID(lane), above: learner.committed[lane])
-            if learner.committed[lane] < reach { cut[lane] = reach }
-        }
-        if !cut.isEmpty { entry.join(Entry(cut)) }
     }
 
     private func mayAnswer(_ member: ReplicaID) -> Bool {

@@ -106,7 +106,7 @@ extension ReplicaCore {
 
     /// Begins a rotation under load. Only a new ballot ends one, since slots that are given away cannot be taken back ◆.
     mutating func considerRotation(into effects: inout Effects) {
-        guard configuration.ordering == .rotating, election.role == .sequencer, versions.level >= Versions.rotationLevel
+        guard configuration.ordering == .rotating, election.role == .sequencer
         else { return }
         rotationChoice.noteLoad(learner.committed, roundTrip: timeouts.quorumRoundTrip, now: now)
         let fit = punctualVoters.subtracting(placement.unfit(among: membership.acceptors, now: now))
