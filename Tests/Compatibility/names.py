@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Fails when a name of a release is gone: a command, flag, setting, counter, metric, route or key of JSON. It needs a network namespace.
+"""Fails when a name that a release's user docs show is gone: a command, flag, setting, counter, metric, route or key of JSON. It needs a network namespace.
 
     Tests/Compatibility/run names              checks names.txt
-    Tests/Compatibility/run names --record     also adds today's names to it
+    Tests/Compatibility/run names --record     then replaces it by the names that today's docs show
 """
 import json
 import re
@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 import local_cluster as cluster
+import promise
 from local_cluster import trireme
 
 sys.path.insert(0, str(cluster.ROOT / "Benchmarks/network"))
@@ -114,17 +115,33 @@ def present(work: Path, released: set[str]) -> set[str]:
     return found | set(keys("bench", json.loads((work / "bench.json").read_text())))
 
 
+def documented(names: set[str], words: set[str]) -> set[str]:
+    """The names whose every part is among `words`."""
+    # The docs write the key `members.[].isHeard` as `member0IsHeard`, and Redis commands in capitals.
+    known = {word.lower().removeprefix("member0") for word in words}
+
+    def is_shown(name: str) -> bool:
+        kind, _, text = name.removeprefix("shards ").partition("\t")
+        # The docs promise a metric for each counter, and Redis's INFO, without spelling them out. Routes are listed by hand.
+        if kind in ("metric", "label", "info", "route"):
+            return True
+        path = text.partition(" ")[0] if kind == "setting" else text
+        return known.issuperset(re.findall(r"[\w-]+", path.lower()))
+
+    return set(filter(is_shown, names))
+
+
 def main() -> int:
     released = set(RECORD.read_text().splitlines())
     with tempfile.TemporaryDirectory() as work:
         found = present(Path(work), released)
-    for name in sorted(released - found):
-        print("gone, though a release has it: {}: {}".format(*name.split("\t")))
-    if released - found:
+    gone = {"the {} `{}` is gone".format(*name.split("\t")) for name in released - found}
+    if refused := sorted(gone - promise.accepted_breaks()):
+        print(*refused, promise.REMEDY, sep="\n")
         return 1
     if sys.argv[1:] == ["--record"]:
-        RECORD.write_text("".join(f"{name}\n" for name in sorted(found)))
-    print(f"all {len(released)} released names are there")
+        RECORD.write_text("".join(f"{name}\n" for name in sorted(documented(found, promise.documented_words()))))
+    print(f"{len(released & found)} released names are there, with {len(gone)} listed breaks")
     return 0
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Fails when a public Swift declaration of a release is gone, or has changed so that a program no longer compiles.
+"""Fails when a Swift declaration that a release's user docs show is gone, or has changed so that a program no longer compiles.
 
-    Tests/Compatibility/symbols.py [--record]     --record writes symbols.txt from the products in .build
+    Tests/Compatibility/symbols.py [--record]     --record writes symbols.txt from the products in .build and today's docs
 """
 import json
 import re
@@ -16,6 +16,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE.parents[1] / "Tools/Reference"))
 import build  # noqa: E402
 import modules  # noqa: E402
+import promise  # noqa: E402
 
 RECORD = HERE / "symbols.txt"
 # A caller's code does not depend on these.
@@ -106,23 +107,47 @@ def breaks(released: set[Symbol], present: set[Symbol]) -> Iterator[str]:
         by_scope.setdefault(symbol.scope, []).append(symbol.declaration)
     for old in sorted(released - present):
         if not old.declaration.startswith("requires ") and not any(serves(new, old.declaration) for new in by_scope.get(old.scope, [])):
-            yield f"{old.scope or 'the top level'} has lost `{old.declaration}`: keep it, and mark it as deprecated"
+            yield f"{old.scope or 'the top level'} has lost `{old.declaration}`"
     scopes = {symbol.scope for symbol in released}
     for new in sorted(symbol for symbol in present - released if symbol.scope in scopes):
         if new.declaration.startswith("case "):
-            yield f"{new.scope} has the new `{new.declaration}`, which breaks every switch over it: use a struct with static values"
+            yield f"{new.scope} has the new `{new.declaration}`, which breaks every switch over it"
         elif new.declaration.startswith("requires "):
-            yield f"{new.scope} now {new.declaration}, which the types of released programs lack: give it a default"
+            yield f"{new.scope} now {new.declaration} without a default"
+
+
+def name_of(symbol: Symbol) -> str | None:
+    """`None` for what a program uses without a name: an initializer, a subscript, an operator, a conformance or a requirement."""
+    found = re.match(r"[^:(]*?\b(?:func|var|let|case|struct|class(?! func| var)|actor|enum|protocol|typealias|associatedtype|macro) `?(\w+)", symbol.declaration)
+    return found[1] if found else None
+
+
+def documented(symbols: set[Symbol], words: set[str]) -> set[Symbol]:
+    """The symbols that `words` name, in types that a program can reach. Swift infers types, so a documented declaration may be all that names one."""
+    kept: set[Symbol] = set()
+    types = words | {""}
+
+    def is_shown(symbol: Symbol) -> bool:
+        if symbol.scope.rpartition(".")[2] not in types:
+            return False
+        name = name_of(symbol)
+        # A switch needs every case, and a conformance every requirement. `breaks` would also take an omitted one for new.
+        return name is None or symbol.declaration.startswith("case ") or name in (types if name[0].isupper() else words)
+
+    while more := set(filter(is_shown, symbols - kept)):
+        kept |= more
+        types |= {word for symbol in more for word in promise.words_of(symbol.declaration)}
+    return kept
 
 
 def of_products(graphs: dict[str, set[Symbol]]) -> dict[str, set[Symbol]]:
     return {product: {symbol for module in modules.visible(product) for symbol in graphs[module]} for product in modules.products()}
 
 
-def write_record(products: dict[str, set[Symbol]]) -> None:
+def write_record(products: dict[str, set[Symbol]], words: set[str]) -> None:
     """A heading in brackets names the products that give the symbols below it."""
     sections: dict[str, list[Symbol]] = {}
-    for symbol in sorted(set[Symbol]().union(*products.values())):
+    for symbol in sorted(documented(set[Symbol]().union(*products.values()), words)):
         sections.setdefault(" ".join(name for name in sorted(products) if symbol in products[name]), []).append(symbol)
     RECORD.write_text("".join(
         f"[{heading}]\n" + "".join(f"{symbol.scope}\t{symbol.declaration}\n" for symbol in sections[heading]) for heading in sorted(sections)))
@@ -143,15 +168,17 @@ def main() -> int:
     released = read_record()
     problems: dict[str, list[str]] = {}
     for product, symbols in released.items():
-        for problem in breaks(symbols, present[product]) if product in present else ["the product is gone"]:
+        for problem in breaks(symbols, present[product]) if product in present else [f"the product {product} is gone"]:
             problems.setdefault(problem, []).append(product)
-    for problem, products in problems.items():
-        print(f"{', '.join(products)}: {problem}")
-    if problems:
+    refused = sorted(problems.keys() - promise.accepted_breaks())
+    for problem in refused:
+        print(f"In {', '.join(problems[problem])}:\n  {problem}")
+    if refused:
+        print(promise.REMEDY)
         return 1
     if sys.argv[1:] == ["--record"]:
-        write_record(present)
-    print(f"the products keep {len(set[Symbol]().union(*released.values()))} released declarations")
+        write_record(present, promise.documented_words())
+    print(f"the products keep {len(set[Symbol]().union(*released.values()))} released declarations, with {len(problems)} listed breaks")
     return 0
 
 

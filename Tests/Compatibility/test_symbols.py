@@ -2,7 +2,7 @@
 
 import unittest
 
-from symbols import Symbol, breaks
+from symbols import Symbol, breaks, documented
 
 CALL = "func submit(_: [UInt8], timeout: Duration = …) async throws -> Reply"
 
@@ -28,3 +28,15 @@ class SymbolTests(unittest.TestCase):
             self.assertEqual(problems([old], [new]), 1, new)
         self.assertEqual(problems(["case one"], ["case one", "case two"]), 1)
         self.assertEqual(problems(["requires one()"], ["requires one()", "requires two()"]), 1)
+
+    def test_only_what_the_docs_reach_is_recorded(self) -> None:
+        shown = {
+            Symbol("", "class Replica"), Symbol("Replica", "init(path: String)"), Symbol("Replica", "var status: Status { get }"),
+            Symbol("", "struct Status"), Symbol("Status", "is Sendable"), Symbol("Status", "var role: Status.Role"),
+            Symbol("Status", "enum Role"), Symbol("Status.Role", "case voter"), Symbol("Status.Role", "case witness"),
+        }
+        hidden = {Symbol("Replica", "func path()"), Symbol("", "struct Probe"), Symbol("Probe", "init()"), Symbol("Probe", "var status: Int")}
+        recorded = documented(shown | hidden, {"Replica", "status", "role", "voter"})
+        self.assertEqual(recorded, shown)
+        self.assertEqual(list(breaks(recorded, shown | hidden)), [])
+        self.assertEqual(list(breaks(recorded, shown)), [])
