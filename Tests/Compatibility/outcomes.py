@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks, in a running cluster, how the work has ended that an archive had in flight. Data/check.sh calls it after each start.
 
-    outcomes.py TRIREME DIRECTORY
+    outcomes.py DIRECTORY
 
 The file `outcomes` in DIRECTORY is JSON:
     groups      Each has `reads`, and in `allowed` every list of replies that they may get together. With `owner`, that shard must have the keys.
@@ -74,7 +74,7 @@ def outcome_of(group: dict[str, Any], shards: list[list[resp.Connection]]) -> in
 
 
 def main() -> None:
-    program, directory = sys.argv[1], Path(sys.argv[2])
+    directory = Path(sys.argv[1])
     expected = json.loads((directory / "outcomes").read_text())
     nodes = [line.split() for line in (directory / "nodes").read_text().splitlines()]
     shards: dict[str, list[resp.Connection]] = {}
