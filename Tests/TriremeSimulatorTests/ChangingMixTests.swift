@@ -8,7 +8,7 @@ import TriremeSimulator
         let summary = SimulatorCommand.simulate(
             seeds: 40, firstSeed: 1, jobs: 2, keepGoing: true, scenario: Mix.changing.scenario(seed:))
         #expect(summary.violations == [])
-        for (name, count) in Situations.ofChanges where !["paced turns", "removed beside a successor"].contains(name) {
+        for (name, count) in Situations.ofChanges where name != "removed beside a successor" {
             #expect(summary.situations[keyPath: count] > 0, "\(name)")
         }
         #expect(summary.situations.reads.acrossEpochs > 0 && summary.situations.sessions.executed > 0)
@@ -21,16 +21,6 @@ import TriremeSimulator
             World(Mix.changing.scenario(seed: $0), factory: EngineParticipant.maker()).run()
         }
         #expect(try #require(runs.first { $0.situations[keyPath: count] > 0 }).violation == nil)
-    }
-
-    @Test func slowLinksPaceTheSenders() throws {
-        let count = try #require(Situations.ofChanges.first { $0.0 == "paced turns" }).1
-        #expect(
-            (1...1_000).lazy.map { Mix.combined.scenario(seed: $0) }.contains {
-                !$0.linkRates.isEmpty
-                    && World($0, factory: EngineParticipant.maker()).run().situations[
-                        keyPath: count] > 0
-            })
     }
 
     @Test func oneSeedRunsTheSameTwice() {

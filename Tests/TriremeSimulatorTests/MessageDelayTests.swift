@@ -10,14 +10,14 @@ import TriremeSimulator
     }
     private func isAbout(_ value: Double, _ delays: Double) -> Bool { value >= delays && value < delays + 0.1 }
 
-    // Batch and cut → votes: three delays from others, two from the sequencer. In a fast round two from everywhere, unless two collide.
+    // Batch and cut → votes: three delays from others, two from the sequencer. In a fast round two from everywhere, and the margin of the due time.
     @Test func aMajorityOfFive() throws {
         let classic = try row("n = 5 (3, 3, 4)", .classic)
         #expect(isAbout(classic.fromSequencer, 2) && isAbout(classic.everywhere, 3), "\(classic)")
         #expect(isAbout(classic.fromOthers.lowerBound, 3) && isAbout(classic.fromOthers.upperBound, 3), "\(classic)")
         let fast = try row("n = 5 (3, 3, 4)", .fast)
-        #expect(isAbout(fast.fromSequencer, 2) && isAbout(fast.fromOthers.upperBound, 2), "\(fast)")
-        #expect(fast.atOnce > 2.1, "\(fast)")
+        #expect(
+            [fast.fromSequencer, fast.fromOthers.upperBound, fast.atOnce].allSatisfy((2..<2.2).contains), "\(fast)")
     }
     // Where origin and sequencer are a Q2 two delays are enough in a classic round: one of each of two groups.
     @Test func oneOfEachOfTwoGroups() throws {

@@ -112,19 +112,4 @@ import TriremeSimulator
         }
         #expect(finding.contains("goes back"))
     }
-
-    @Test func aBatchIsSentTooEarly() {
-        let names = BatchNames(referee: referee)
-        let generation = Generation(epoch: 1, counter: 1)
-        names.started(replica, generation: generation)
-        let batch = BatchDescriptor(
-            lane: replica, generation: generation, sequence: 1, payloadBytes: 0, payloadChecksum: 0, count: 0,
-            stride: 0,
-            digest: 1)
-        names.sent(batch, UnsafeRawBufferPointer(start: nil, count: 0), from: replica)
-        names.checkBatches(level: 20)
-        #expect(finding == "none")
-        names.checkBatches(level: 19)
-        #expect(finding.contains("at cluster version 19"))
-    }
 }

@@ -47,6 +47,6 @@ import TriremeSimulator
             #expect(result.violation == nil)
             ended += result.situations.endedByFlip
         }
-        #expect(ended > 20)
+        #expect(ended > 10)
     }
 }

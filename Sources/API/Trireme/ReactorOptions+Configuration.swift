@@ -62,6 +62,13 @@ extension ReactorOptions {
                 "compression is \"\(configuration.compression.rawValue)\", and this program was built without the trait Compression: add it to the dependency on trireme in Package.swift, as traits: [\"Compression\"]"
             )
         }
+        // Only a start refuses it. A directory may keep an old cluster file, which other commands still read.
+        if let level = configuration.level, level < Versions.baseLevel {
+            throw TriremeError(
+                .invalidConfiguration,
+                "level is \(level), and this release needs cluster version \(Versions.baseLevel): take level out, and the version rises when a quorum is up"
+            )
+        }
         if let level = configuration.storedLevel ?? configuration.level { core.offers.level = UInt8(level) }
         if let version = configuration.offeredVersion { core.offers.machine = min(core.knows.machine, version) }
         if own.role == .witness { core.becomeWitness() }

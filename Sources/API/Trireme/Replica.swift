@@ -217,7 +217,7 @@ public final class Replica: Sendable {
     ///   - idle: the session expires when nothing of it is ordered for so long, by the agreed time: 10 ms to 30 days. Make it longer than the
     ///     outages that its commands shall outlast.
     ///   - keepsAlive: whether the session sends a keep-alive three times within that, as long as the object exists.
-    /// - Throws: `tooManySessions`;  or as
+    /// - Throws: `tooManySessions`; or as
     ///   ``submit(_:id:deadline:durability:whenFull:timeout:)``.
     public func openSession(
         idle: Duration = Session.defaultIdle, keepsAlive: Bool = false, timeout: Duration? = nil

@@ -21,7 +21,7 @@ public struct ServiceContext<Service: ReplicatedService>: ~Copyable {
 
     /// The authenticated user whose remote client sent the command.
     ///
-    /// It is `nil` for a local client, without a users file, below cluster version 19, and in timers and transactions. So grant `nil` no rights.
+    /// It is `nil` for a local client, without a users file, and in timers and transactions. So grant `nil` no rights.
     public var user: String? { userMark?.text }
 
     /// The member that has signed the command, where a `ByzantineReplica` runs the service. Check what that member may do.

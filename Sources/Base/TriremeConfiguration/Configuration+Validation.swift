@@ -111,12 +111,7 @@ extension Configuration {
         if let busyPollMicroseconds { try Self.check("busyPollMicroseconds", busyPollMicroseconds, 0...10_000) }
         if let mtu { try Self.check("mtu", mtu, Self.mtuAllowed) }
         try Self.check("catchUpPercent", catchUpPercent, 1...100)
-        if let level, level < Versions.baseLevel {
-            throw Self.invalid(
-                "level is \(level), and this release needs cluster version \(Versions.baseLevel): take level out, and the version rises when a quorum is up"
-            )
-        }
-        if let level { try Self.check("level", level, Int(Versions.baseLevel)...Int(Versions.newestLevel)) }
+        if let level { try Self.check("level", level, 1...Int(Versions.newestLevel)) }
         try Self.check("sealAfterMicroseconds", sealAfterMicroseconds, Self.sealAfterMicrosecondsAllowed)
         try checkRangesCanFollow()
         if let pollMicroseconds { try Self.check("pollMicroseconds", pollMicroseconds, Self.pollMicrosecondsAllowed) }

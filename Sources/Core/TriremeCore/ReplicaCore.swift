@@ -342,7 +342,7 @@ public struct ReplicaCore: ~Copyable {
             guard let reading = ClockReading.decode(body) else { return }
             clock.take(reading, from: from, roundTripNanoseconds: timeouts.roundTrip(to: from))
             election.calmUntil = 0
-            if reading.lacking.contains(me) { tellClock(to: .one(from), into: &effects) }
+            if reading.lacking.contains(me) { tellClock(to: .one(from), isAnswer: true, into: &effects) }
         case .batch, .fragment, .probe, .probeReply, .pathQuestion, .pathAnswer, .repair, .snapshotRequest,
             .snapshotOffer, .snapshotPull, .digests, .introduction, .greeting, .feedPull, .feedPiece, .receipt,
             .slowLinks, .loneBatch, .catchUpPull, .catchUpPace, .founding:
@@ -366,9 +366,12 @@ public struct ReplicaCore: ~Copyable {
         guard recalling.isProven, !membership.isAlone, clock.takeTurnToTell() else { return }
         tellClock(to: .all, into: &effects)
     }
-    func tellClock(to destination: Destination, into effects: inout Effects) {
+    /// An answer asks for nothing. Two members that both reject the other's reading would otherwise answer each other without end.
+    func tellClock(to destination: Destination, isAnswer: Bool = false, into effects: inout Effects) {
         guard recalling.isProven, timing.readingNanoseconds > 0 else { return }
-        effects.add(.immediate(.clock(clock.reading(start: generation)), destination))
+        var reading: ClockReading = clock.reading(start: generation)
+        if isAnswer { reading.lacking = MemberSet() }
+        effects.add(.immediate(.clock(reading), destination))
     }
 
     private mutating func advanceDurable(_ index: LogIndex) {

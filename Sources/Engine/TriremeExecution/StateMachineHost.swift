@@ -67,8 +67,6 @@ package final class StateMachineHost: Application {
     /// The batch before which this thread fires many timers, some in each turn. Nothing may see the state meanwhile ◆.
     @exclusivity(unchecked) private var firing: ExecutionJob?
     /// A timer was due, and the cluster version has none. The log says so once.
-    @exclusivity(unchecked) private var hasLateTimer = false
-    @exclusivity(unchecked) private var isLateTimerTold = false
     /// Batches that the crew is done with and the engine does not know of yet.
     @exclusivity(unchecked) private var executed = 0
     /// The place of the next command, if that is in the same slot as the last.
@@ -168,7 +166,6 @@ package final class StateMachineHost: Application {
             origins: CommandOrigins(firstIndex: index), version: version, isOwn: isOwn,
             isWanted: isOwn && sink.wantsReplies, firesTimers: hasEnvelopes, takesHolds: hasHolds,
             takesSubstitutes: envelopes.level >= Versions.schemaLevel)
-        if !hasEnvelopes, timestamp >= timerAt { hasLateTimer = true }
         envelopes.judge(&job, batch)
         guard schemas.admits(job, isTimerDue: isTimerDue(at: timestamp)) else { return true }
         guard let crew else {
@@ -495,11 +492,6 @@ package final class StateMachineHost: Application {
             replies.trim()
             crew?.trimReplies()
             feeds.tidy()
-        }
-        if hasLateTimer, !exchange(&isLateTimerTold, with: true) {
-            return
-                "state machine: a timer is due, and timers fire from cluster version \(Versions.envelopeLevel) on: run this release on every "
-                + "member, without the setting \"level\""
         }
         let reactor = trm_thread_cpu_nanoseconds()
         let account = account

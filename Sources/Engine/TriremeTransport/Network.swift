@@ -50,7 +50,7 @@ public protocol Network: ~Copyable {
     mutating func callFormerFounder(_ body: UnsafeRawBufferPointer)
     /// Says whose links may slow this replica's batches down.
     mutating func pace(by terms: PacingTerms)
-    /// Set while this network repairs and paces single packets: from ``Versions/receiptLevel`` on, between hosts.
+    /// Set while this network repairs and paces single packets: between hosts.
     var packets: PacketTransport? { get }
     /// The most bytes of a frame that leave in one system call.
     var sendBytes: Int { get }

@@ -107,7 +107,6 @@ public struct TransportCounters: Sendable {
     public var kernelDrops: UInt64 = 0
     /// Those of them at the socket of control messages.
     public var controlKernelDrops: UInt64 = 0
-    /// Times that this replica told senders a rate because the link to it was full.
     /// Packets that were sent again, their bytes, and the packets that were declared lost and had only been late.
     public var packetsRepeated: UInt64 = 0
     public var bytesRepeated: UInt64 = 0

@@ -339,6 +339,19 @@ private struct Watch {
         #expect(readings(single.takeAll()) == [.one(ReplicaID(1)), .one(ReplicaID(2))])
     }
 
+    // Seed 203 of the sharded mix: two members had paused, and each lacked the other's reading.
+    @Test func anAnswerAsksForNoReading() {
+        let single = Single(knowsClocks: false)
+        single.status(from: 2) { _ in }
+        single.turn(milliseconds: 2)
+        #expect(single.core.clock.reading(start: g1).lacking.contains(ReplicaID(2)))
+        tell(single, from: 1, wallClock: 5, lacking: MemberSet([0]))
+        let asked = single.takeAll().compactMap {
+            if case .immediate(.clock(let reading), .one) = $0 { reading.lacking } else { nil }
+        }
+        #expect(asked == [MemberSet()])
+    }
+
     @Test func theBoundOnAStepEndsWithTheSlotThatRaisesTheLevel() {
         func stamped(_ sequence: UInt64, years: Int64) -> Entry {
             cut(batch(0, sequence), timestamp: UInt64(years * year))

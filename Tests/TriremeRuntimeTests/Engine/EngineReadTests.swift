@@ -73,9 +73,9 @@ import TriremeStateMachine
         let client = Client()
         let bench = try EngineLivesTests.Bench(base.formatted(), base, service: client)
         // Before the first echo, a read would ask for an empty batch.
- echo(bench)
- client.takesAnswers = false
- for round in 2...101 as ClosedRange<UInt64> {
+        echo(bench)
+        client.takesAnswers = false
+        for round in 2...101 as ClosedRange<UInt64> {
             client.read()
             bench.turns(1)
             echo(bench, number: round)

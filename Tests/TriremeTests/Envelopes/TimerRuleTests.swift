@@ -56,7 +56,6 @@ import TriremeRuntime
         cluster.time = 2_000
         cluster.ask(Scribe.command(1))
         #expect(fired == [0, 0, 0, 0] && cluster[0].host.nextTimer == .max)
-        #expect(cluster[0].host.reviewExecution(now: 1)?.contains("timers fire from cluster version 9") == true)
     }
 
     @Test func noEmptyBatchIsAskedForWhileWorkersHaveBatches() {

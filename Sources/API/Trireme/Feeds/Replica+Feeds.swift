@@ -45,7 +45,7 @@ extension Replica {
     ///   - position: `nil`: before the cluster's very first entry.
     ///   - bound: up to ``Configuration/Feeds/holdBytes``. If more follows the position, the oldest entries are dropped.
     ///   - timeout: how long to wait for the order; `nil`: as long as it takes.
-    /// - Throws: `invalidArgument`; `wrongCluster`;  or as
+    /// - Throws: `invalidArgument`; `wrongCluster`; or as
     ///   ``submit(_:id:deadline:durability:whenFull:timeout:)``.
     public func hold(
         _ name: String, of kind: FeedKind = .events, after position: FeedPosition?, atMostBytes bound: Int,

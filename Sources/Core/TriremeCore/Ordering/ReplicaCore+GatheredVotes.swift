@@ -23,7 +23,7 @@ extension ReplicaCore {
 
     // MARK: Lone batches
 
-    /// The sequencer, while it orders a steady classic round .
+    /// The sequencer, while it orders a steady classic round.
     public var loneSequencer: ReplicaID? {
         guard election.calmUntil != 0 || isSteady,
             election.currentBallot.kind == .classic,

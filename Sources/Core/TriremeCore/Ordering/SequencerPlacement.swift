@@ -173,7 +173,7 @@ package struct SequencerPlacement: ~Copyable {
         return weights > 0 ? sum / weights : 0
     }
 
-    /// A link that one end has reported and not measured does not work. Below their level nobody reports, and all links are alike.
+    /// A link that one end has reported and not measured does not work. Until both have reported, all links are alike.
     func roundTrip(_ a: ReplicaID, _ b: ReplicaID) -> UInt64 {
         guard a != b, reports[UInt64(a.index)].at != nil, reports[UInt64(b.index)].at != nil else { return 0 }
         let there = reports[UInt64(a.index)].measurements.roundTripMicroseconds[b.index]

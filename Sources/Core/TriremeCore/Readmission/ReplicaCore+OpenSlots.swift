@@ -12,7 +12,7 @@ extension ReplicaCore {
     /// A learner that was not asked may still count forgotten votes in this epoch ◆. So this replica's ballot ends the epoch.
     var needsOwnEpoch: Bool { readmitters != membership.all && membership.isLatest }
 
-    /// Follows the open slots.
+    /// Follows the open slots. It does not wait for the base level, since no quorum could decide that before this replica votes again.
     mutating func proposeOwnEpoch(into effects: inout Effects) {
         guard needsOwnEpoch, epoch < .max else { return }
         var next = epochs.current

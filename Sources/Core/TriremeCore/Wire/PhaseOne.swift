@@ -107,7 +107,7 @@ public struct PromiseHeader: Equatable, Sendable {
     }
 }
 
-/// Ends each datagram of a promise from ``Versions/incarnationLevel`` on. Both fields read as zero below that level.
+/// Ends each datagram of a promise. Release 0.9.0 leaves it out until it has learnt the cluster version, and both fields then read as zero.
 public struct PromiseStarts: Equatable, Sendable {
     /// The incarnation that promises.
     public var acceptor: Generation

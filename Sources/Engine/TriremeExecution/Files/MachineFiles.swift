@@ -38,7 +38,7 @@ final class MachineFiles {
             guard manifest == nil || level >= Versions.fileLevel else {
                 throw StorageError(
                     .version,
-                    "it has files, which need cluster version \(Versions.fileLevel), and that is \(level) until every member has been up with this release"
+                    "it has files, which need cluster version \(Versions.fileLevel), and this state is of version \(level): start a quorum, which raises it"
                 )
             }
             guard unwritten.count <= FileManifest.bytesMaximum else {

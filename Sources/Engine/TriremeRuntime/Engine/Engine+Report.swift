@@ -239,6 +239,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if core.isStranded || (transfer.fetcher.isActive && transfer.fetcher.copyAbove == nil) { return .needsSnapshot }
         if !core.membership.isLatest || states.isProving { return .behind }
         if !knowsSequencer { return followsStream ? .behind : .noSequencer }
+        // A sequencer of release 0.9.0 may hold the cluster version back, and this replica seals nothing meanwhile.
+        if !core.hasBaseLevel { return .behind }
         if reporting.wasTargetLate || now - min(now, reporting.targetMetAt) > lagNanoseconds { return .behind }
         return expectsReadmission ? .readmitting : .ready
     }

@@ -68,7 +68,7 @@ extension ReplicaReport {
         ("member0Level", "Highest cluster version that the member offers."),
         (
             "member0StateMachineVersion",
-            "Newest version of the state machine that the member has; 1 while cluster version 1 is in force."
+            "Newest version of the state machine that the member has."
         ),
         ("member0RoundTripNanoseconds", "Shortest recent round trip to the member; 0: not measured."),
         (

@@ -119,7 +119,8 @@ package enum ReportText {
         let newest = report.members.map(\.knows.level).max() ?? 1
         guard newest > report.versions.level else { return text }
         let behind = report.ids.filter { report.members[$0].knows.level <= report.versions.level }
-        let silent = report.ids.filter { !report.members[$0].isHeard }
+        // A quorum raises the cluster to the base level.
+        let silent = report.ids.filter { newest > Versions.baseLevel && !report.members[$0].isHeard }
         func list(_ ids: [Int]) -> String { "replica " + ids.map(String.init).joined(separator: ", ") }
         if !behind.isEmpty {
             text += "; level \(newest) follows when \(list(behind)) offers it, too"

@@ -73,12 +73,6 @@ package final class BatchNames {
         if batch.isEmpty { emptyBatches += 1 }
         if batch.isCompressed { compressedBatches += 1 }
     }
-    /// A batch that is sealed before the order has the base level could get a slot with older rules.
-    ///
-    /// - Parameter level: the highest cluster version that is decided.
-    package func checkBatches(level: UInt8) {
-        referee.demand(contents.isEmpty || level >= Versions.baseLevel, "a batch is sent at cluster version \(level)")
-    }
     /// A member without LZ4 stops before the slot that switches compression on.
     func checkCompressedBatches(decided: Versions) {
         referee.demand(

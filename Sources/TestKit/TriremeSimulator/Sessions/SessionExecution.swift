@@ -99,7 +99,7 @@ final class SessionExecution: DrivenExecution {
     }
     private func checkEnvelopes(_ batch: BatchDescriptor, _ payload: UnsafeRawBufferPointer) {
         book.referee.demand(
-            level >= Versions.envelopeLevel, "batch \(batch.name) has envelopes at cluster version \(level)")
+            level >= Versions.baseLevel, "batch \(batch.name) has envelopes at cluster version \(level)")
         if batch.form == .piece {
             let isFirst = payload.loadUnaligned(fromByteOffset: 4, as: UInt32.self) == 0
             if !isFirst, !lanesWithPieces.contains(batch.lane) { book.counts.restoredPieces += 1 }

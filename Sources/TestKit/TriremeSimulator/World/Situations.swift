@@ -104,7 +104,6 @@ package struct Situations: Sendable {
     /// Runs that were excused from something, in all and by reason.
     package var excusedRuns: Int = 0
     package var excuses: [Excuse: Int] = [:]
-    /// Turns in which a receiver's advice limited a lane.
     /// Clusters that have sent a packet.
     package var packetRuns: Int = 0
     /// How often a cluster came back under a lasting load.

@@ -306,7 +306,6 @@ package final class World {
         referee.demand(
             commit >= node.commitIndex,
             "replica \(node.replica) lowers its commit index from \(node.commitIndex) to \(commit)")
-        if entries.raises == 0 { wire.names.checkBatches(level: entries.cut(entries.highest).versions.level) }
         if wire.names.compressedBatches > 0 {
             wire.names.checkCompressedBatches(decided: entries.cut(entries.highest).versions)
         }
