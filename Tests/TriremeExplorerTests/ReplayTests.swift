@@ -40,7 +40,7 @@ import TriremeExplorer
 
     @Test func aCrashLosesWhatIsNotDurable() throws {
         let (_, lines) = try replay("candidacy@0 crash@0 candidacy@0")
-        #expect(lines[1] == "2. replica 0 crashes and starts again; is follower")
+        #expect(lines[1] == "2. replica 0 crashes and starts again; logs in force: level 20; is follower")
         // The first promise is lost, so that the ballot is taken a second time: nobody had heard of it.
         #expect(lines[2].hasSuffix("prepare 1.0 from slot 1"), "\(lines)")
     }

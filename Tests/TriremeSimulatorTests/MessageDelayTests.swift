@@ -17,7 +17,7 @@ import TriremeSimulator
         #expect(isAbout(classic.fromOthers.lowerBound, 3) && isAbout(classic.fromOthers.upperBound, 3), "\(classic)")
         let fast = try row("n = 5 (3, 3, 4)", .fast)
         #expect(
-            [fast.fromSequencer, fast.fromOthers.upperBound, fast.atOnce].allSatisfy((2..<2.2).contains), "\(fast)")
+            [fast.fromSequencer, fast.fromOthers.upperBound, fast.atOnce].allSatisfy { $0 >= 2 && $0 < 2.2 }, "\(fast)")
     }
     // Where origin and sequencer are a Q2 two delays are enough in a classic round: one of each of two groups.
     @Test func oneOfEachOfTwoGroups() throws {

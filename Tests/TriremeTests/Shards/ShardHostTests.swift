@@ -161,9 +161,8 @@ extension MergedFeed<[UInt8]> {
         }
     }
 
-    @Test func aHostWithOtherRangesOpensNothingAndReachesNobody() async throws {
+    @Test func aHostWithOtherRangesReachesNobody() async throws {
         let cluster = try Hosts(2, shards: [[0], [0], [0]], durability: .disk)
-        let founded = cluster.configuration
         try await cluster.start(0, format: true).count(in: 1)
         (cluster.configuration.shards[1].ranges, cluster.configuration.shards[2].ranges) = (
             [5_461...9_999], [10_000...16_383]
@@ -172,10 +171,7 @@ extension MergedFeed<[UInt8]> {
         #expect(try await router.count(in: 0) == 1)
         #expect(await thrown { try await router.submit([1], key: router.key(in: 1), timeout: .seconds(1)) } != nil)
 
-        let edited = try await cluster.start(0)
-        #expect(edited.replicas.keys.sorted() == [0])
-        #expect(edited.failures[1]?.code == .wrongCluster && edited.failures[1]?.message.contains("its ranges") == true)
-        cluster.configuration = founded
+        // A host with the directory goes by that, whatever its file says.
         #expect(try await cluster.start(0).count(in: 1) == 2)
     }
 

@@ -45,7 +45,7 @@ package struct Mechanism: Sendable {
     package static let all = [
         Mechanism("members", forms: [3, 4, 5].map { members in { $0.drawQuorums(members: members) } }),
         Mechanism(
-            "kinds of round", forms: [Bounds.Rounds.classic, .fast, .mixed].map { rounds in { $0.rounds = rounds } }),
+            "kinds of round", forms: Bounds.Rounds.allCases.map { rounds in { $0.rounds = rounds } }),
         Mechanism("announced quorums") { $0.announced = $0.quorums.classic },
         Mechanism("relayed votes") { $0.isGathered = true },
         Mechanism("crashes") { $0.allow(.crash, 3...5) },
@@ -56,7 +56,6 @@ package struct Mechanism: Sendable {
         Mechanism("snapshots") { $0.allow(.snapshot, 3...3) },
         Mechanism("reads") { $0.hasReads = true },
         Mechanism("changes of members, roles and quorums") { $0.hasChanges = true },
-        Mechanism("turns", forms: [{ $0.rounds = $0.rounds == .classic ? .rotating : .all }, { _ in }]),
         Mechanism("short votes") { $0.hasShortVotes = true },
     ]
     /// So many consecutive seeds have each combination once.

@@ -48,6 +48,8 @@ package final class Witness {
         if told[from.index].observes {
             if kind == .status, let status = StatusMessage.decode(body, members: founders), isWhole(status, from) {
                 takesPartAgain(from, decided: status.commitIndex)
+            } else if kind == .promise, let decided = commitIndex(ofReadmitted: from, inPromise: body) {
+                takesPartAgain(from, decided: decided)
             } else {
                 checkObserver(kind, body, from)
             }
@@ -133,6 +135,15 @@ package final class Witness {
     /// Whether a status says of a start that it had forgotten something, and has not any more.
     private func isWhole(_ status: StatusMessage, _ from: ReplicaID) -> Bool {
         !status.flags.contains(.hasForgotten) && told[from.index].hadForgotten == status.number.generation
+    }
+    /// A promise may leave before the status that says so. It counts where the decided entry of its epoch names this very start.
+    private func commitIndex(ofReadmitted replica: ReplicaID, inPromise body: UnsafeRawBufferPointer) -> UInt64? {
+        var reader = WireReader(body)
+        guard let header = PromiseHeader.decode(&reader), let epochs, header.ballot.epoch <= epochs.newest.number,
+            case let start = told[replica.index].hadForgotten, start > .zero,
+            epochs[header.ballot.epoch].membership.seats[replica.index].since == start
+        else { return nil }
+        return header.commitIndex
     }
     /// The others have readmitted it. What it does from now on must agree with all that it ever said, although it does not know that.
     ///
