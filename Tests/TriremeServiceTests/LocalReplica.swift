@@ -7,8 +7,33 @@ import TriremeKeyValue
 import TriremeRESP
 import TriremeRuntime
 
+/// This reactor answers no reads, so they go as commands.
+struct ReadsAsCommands: RespClientProvider {
+    private final class Client: RespClient {
+        let base: any RespClient
+        init(_ base: any RespClient) { self.base = base }
+        func submit(_ command: UnsafeRawBufferPointer, tag: UInt64) -> CommandOutcome.Refusal? {
+            base.submit(command, tag: tag)
+        }
+        func submit(_ command: UnsafeRawBufferPointer, _ envelope: Envelope, tag: UInt64) -> CommandOutcome.Refusal? {
+            base.submit(command, envelope, tag: tag)
+        }
+        func read(_ query: UnsafeRawBufferPointer, mode: ReadMode, tag: UInt64) -> CommandOutcome.Refusal? {
+            base.submit(query, tag: tag)
+        }
+        func collect(_ body: (UInt64, CommandOutcome) -> Void) { base.collect(body) }
+    }
+    let base: ReplicaClients
+    var commandBytesMaximum: Int { base.commandBytesMaximum }
+    var queryBytesMaximum: Int { base.queryBytesMaximum }
+    var copies: ClosedRange<Int> { base.copies }
+    func makeClient(copies: Int, onOutcomes: @escaping @Sendable () -> Void) -> any RespClient {
+        Client(base.makeClient(copies: copies, onOutcomes: onOutcomes))
+    }
+}
+
 final class LocalReplica: @unchecked Sendable {
-    let clients: ReplicaClients
+    let clients: ReadsAsCommands
     private let pool: BufferPool
     private let gateway: ClientGateway
     private let machine = AnyStateMachine.make(KeyValueStore())
@@ -21,7 +46,8 @@ final class LocalReplica: @unchecked Sendable {
         pool = BufferPool(batchBytes: batchBytes, own: buffers, receive: 0, reserve: 0)
         gateway = ClientGateway(pool: pool, windowBatches: 8) { [wakeUp] in wakeUp.signal() }
         let bytes = batchBytes - Limits.headerBytes - 8
-        clients = ReplicaClients(gateway, commandBytesMaximum: bytes, queryBytesMaximum: bytes, copies: 1...1)
+        clients = ReadsAsCommands(
+            base: ReplicaClients(gateway, commandBytesMaximum: bytes, queryBytesMaximum: bytes, copies: 1...1))
         Thread.detachNewThread { self.run() }
     }
 

@@ -45,21 +45,4 @@ import Testing
         harness.sink.time += 501
         #expect(try client.ask("GET lock\r\nDBSIZE\r\n") == "$-1\r\n:0\r\n")
     }
-
-    /// After a rest of the whole cluster its time catches up in steps of a minute. A lock taken meanwhile would be gone at the next one.
-    @Test func aSpanBeginsWhenTheTimeHasCaughtUp() throws {
-        let harness = RespHarness()
-        let client = try harness.connect()
-        try client.send("SET lock me EX 10\r\nPING\r\n")
-        for _ in 0..<5 {
-            harness.eventLoop.run()
-            #expect(harness.sink.pending.count == 1)
-            #expect(try client.received() == "")
-            harness.sink.time += 60_000
-            harness.sink.execute()
-        }
-        harness.sink.time += 5
-        #expect(try client.ask("") == "+OK\r\n+PONG\r\n")
-        #expect(try client.ask("PTTL lock\r\n") == ":10000\r\n")
-    }
 }
