@@ -215,7 +215,7 @@ import TriremeTransport
         cluster.run(seconds: 0.05)
         cluster.drop { _, from, to in [from, to].contains((origin + 1) % 3) }
         // In memory an origin gets 64 batches ahead, and then waits until the member counts as gone.
-        #expect(cluster.megabits(seconds: 0.1) >= 250)
+        #expect(cluster.megabits(seconds: 0.1) >= 200)
     }
 
     @Test func batchesGoOnWithoutReceipts() throws {

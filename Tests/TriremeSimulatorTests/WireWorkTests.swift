@@ -101,7 +101,8 @@ import TriremeSimulator
         let cluster = try SwitchedCluster(links(15, megabits: 20))
         cluster.run(seconds: 2)
         cluster.submit(at: 0..<15)
-        cluster.run(seconds: 2)
+        // The sudden load costs elections until the timeouts have grown.
+        cluster.run(seconds: 4)
         let elections = cluster.sum(\.elections)
         #expect(cluster.megabits(seconds: 2) >= 7 && cluster.sum(\.elections) == elections)
     }

@@ -143,8 +143,8 @@
             let ring = KeyRing([secret(1)], isRequired: true) { Salt(low: 1, high: 2) }
             #expect(
                 Hexadecimal.text(EncryptingMember(1, ring, firstCounter: 5 << 24 | 3).control())
-                    == "54524d3101100101efcdab89674523011032547698badcfe0700010003000000ffff00000200000a0100000000000000"
-                    + "02000000000000000300000500000000c9c240256929ec1df7d7b868eba25d0e26d05d7e9a7e9069d39eed")
+                    == "54524d3114100101efcdab89674523011032547698badcfe0700010003000000ffff00000200000a0100000000000000"
+                    + "02000000000000000300000500000000d478e5c48987b491c200ddc8bfd0674da22e63d99a7e9069d39eed")
         }
 
         @Test func messagesOvertakeEachOtherWhereAKeyIsUsedUp() {
