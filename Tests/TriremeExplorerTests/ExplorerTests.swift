@@ -33,15 +33,6 @@ func quorums(_ members: Int, _ phase1: Int, _ classic: Int) throws -> Quorums {
         #expect(exploration.states > 300_000 && exploration.decisions > 0)
     }
 
-    /// A round in which anybody proposes: it must be told that it may, and decide.
-    @Test func aFastRoundHoldsAsFarAsItIsSeen() throws {
-        let bounds = try Bounds(
-            quorums: try quorums(2, 2, 2), candidacies: 1, crashes: 0, batches: 1, rounds: .fast)
-        let exploration = Explorer(bounds).run(limit: 300_000)
-        #expect(exploration.violation == nil, "\(ExplorerCommand.lines(exploration, bounds).joined(separator: "\n"))")
-        #expect(exploration.states > 300_000 && exploration.decisions > 0)
-    }
-
     /// Replica 0 opens fast rounds and replica 1 classic ones, so that either kind follows the other.
     @Test func mixedRoundsHoldAsFarAsTheyAreSeen() throws {
         let bounds = try Bounds(
@@ -52,7 +43,7 @@ func quorums(_ members: Int, _ phase1: Int, _ classic: Int) throws -> Quorums {
     }
 
     /// Due times, and turns with a second ballot at any moment.
-    @Test(arguments: [(Bounds.Rounds.fast, 2, 1), (.rotating, 1, 2)]) func theNewerRoundsHold(
+    @Test(arguments: [(Bounds.Rounds.fast, 2, 1), (.rotating, 1, 2)]) func fastAndRotatingRoundsHold(
         _ rounds: Bounds.Rounds, _ q2: Int, _ candidacies: Int
     ) throws {
         let bounds = try Bounds(

@@ -63,20 +63,21 @@ private final class Story {
         // Only replica 1 votes for the members in slot 1. A fast round that does not know of it fills slot 2.
         try story.elect(1, by: 0, 2, step: "replacement")
         try story.elect(0, by: 2, 3)
-        try story.take("batch@0", "batch@0")
-        let sent = try ["batch 0/g1.1:1", "batch 0/g1.1:2", "half 0 slot 2 cut"].map(story.last)
+        // Replica 3's clock has reached the due times of both its batches.
+        try story.give(story.last(": status"), to: 3)
+        try story.take("batch@3", "batch@3")
+        let sent = try ["half 0 slot 2 cut", "batch 3/g1.1:1", "batch 3/g1.1:2"].map(story.last)
         var statuses = [try story.last(": status")]
-        for replica in 1...3 {
+        for replica in 0...2 {
             for message in sent { try story.give(message, to: replica) }
-            if replica == 2 { statuses.append(try story.last(": status")) }
-            if replica == 1 { try story.give(story.last(": status"), to: 3) }
+            if replica < 2 { statuses.append(try story.last(": status")) }
         }
-        for status in statuses { try story.give(status, to: 3) }
-        // Replica 1 picks its members again, and replica 3 enters epoch 2 with a QF of votes for slot 2 in hand.
-        try story.elect(1, by: 2, 3)
+        for status in statuses { try story.give(status, to: 2) }
+        // Replica 1 picks its members again, and replica 2 enters epoch 2 with a QF of votes for slot 2 in hand.
+        try story.elect(1, by: 0, 2)
         let status = try story.last(": status")
-        try story.give(story.last("propose 3.1 slot 1 members"), to: 3)
-        try story.give(status, to: 3)
+        try story.give(story.last("propose 3.1 slot 1 members"), to: 2)
+        try story.give(status, to: 2)
         #expect(story.holds && story.lastLine.contains("slot 1 is decided: members"), story.text)
         #expect(!story.lastLine.contains("slot 2 is decided"), story.text)
     }
