@@ -21,6 +21,7 @@ protocol CoreView: ~Copyable {
     var epochs: Epochs { get }
     var awaitsMembersNote: Bool { get }
     var versions: Versions { get }
+    var hasBaseLevel: Bool { get }
     var offers: Versions { get }
     func status(of member: ReplicaID) -> UnsafePointer<StatusMessage>
     func members(of cut: @_addressable Cut) -> Membership?
