@@ -21,7 +21,7 @@ struct RespLargeInput {
     /// Adds to a command that is incomplete.
     mutating func append(_ bytes: inout ByteBuffer, to input: inout ByteBuffer) {
         let needed: Int = input.readableBytes + bytes.readableBytes
-        // Only bytes count toward the bound. So the spare goes to no connection while another one holds large input, and may stall.
+        // The bound counts bytes, not capacity. So only one connection at a time gets the spare, or stalled ones could each keep one.
         let isAlone: Bool = self.bytes <= input.readableBytes
         if isAlone, needed > max(freeBytes, input.capacity), needed <= spare?.capacity ?? 0, var larger = spare.take() {
             larger.clear()

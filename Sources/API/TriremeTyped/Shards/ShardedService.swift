@@ -12,7 +12,7 @@ public protocol ShardedService: ReplicatedService {
     /// The same for a query.
     static func key(ofQuery query: Query) -> ShardKey
 
-    /// Do not implement this. As a requirement, the default is compiled for each service's own types.
+    /// Do not implement this. It is a requirement only so that Swift specialises the default for each service.
     @_documentation(visibility: internal)
     static func rangeReader() -> @Sendable (UnsafeRawBufferPointer, Bool) -> Int?
 }

@@ -79,7 +79,7 @@ extension ReplicaCore {
     private var isLearningOverdue: Bool {
         now - learner.lastCommitAt > (now - sequencing.beganAt > founderWait ? timeouts.stuck / 4 : founderWait)
     }
-    /// Until it has seen the cluster version rise, release 0.9.0 tells too little. Anything else is its real limit ◆.
+    /// Release 0.9.0 offers ``Versions/shortLevelMaximum`` until it has seen the cluster version rise. Any other offer is the member's limit ◆.
     private func hasToldLimit(_ member: ReplicaID) -> Bool {
         let told = status(of: member)
         return peers[member.index].heardAt > 0

@@ -51,7 +51,7 @@ package struct SnapshotTrigger {
     mutating func noteSkipped(slot: UInt64) { (isWantedByDamage, skippedSlot) = (true, slot) }
     /// Returns whether that is news.
     mutating func noteDamaged() -> Bool { !exchange(&isDamaged, with: true) }
-    /// A snapshot that began before a batch was passed over does not make that last.
+    /// A snapshot below the skipped slot does not record the skip, so another one is still needed.
     mutating func forgetDamage(through slot: UInt64) { (isDamaged, isWantedByDamage) = (false, slot < skippedSlot) }
 
     /// The log has grown enough or runs short, or an index would forget what is still needed.

@@ -277,7 +277,7 @@ public final class PacketTransport {
                 !isSilent($0) && sender.frames.hasUnsent(of: me, on: .hop($0))
             }
     }
-    /// For so long a path that has held batches back counts as full.
+    /// A path counts as full for this long after it has held batches back.
     private static var bottleneckNanoseconds: UInt64 { 500_000_000 }
     /// What the path carries that has lately held batches back; 0 if none has.
     public var linkBytesPerSecond: UInt64 {

@@ -23,7 +23,7 @@ public enum BatchHeader {
         DatagramHeader.seal(bytes, count: Limits.headerBytes)
     }
 
-    /// Seals the header anew.
+    /// Writes the tag, and seals the header again.
     static func add(_ tag: PacketTag, to bytes: UnsafeMutableRawPointer) {
         bytes.store(tag.word, at: 72)
         bytes.store(UInt32(0), at: 32)
