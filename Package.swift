@@ -24,7 +24,7 @@ func layer(_ folder: String, _ targets: Target...) -> [Target] {
     return targets
 }
 
-// MARK: What a trait adds. A service that embeds Trireme with `traits: []` fetches swift-log alone.
+// MARK: What a trait adds. A service that embeds Trireme with `traits: []` fetches only swift-log and swift-collections.
 
 func product(_ name: String, of package: String, with trait: String) -> Target.Dependency {
     .product(name: name, package: package, condition: .when(traits: [trait]))
@@ -32,6 +32,8 @@ func product(_ name: String, of package: String, with trait: String) -> Target.D
 func nio(_ name: String) -> Target.Dependency { product(name, of: "swift-nio", with: "Admin") }
 func inWholeBinary(_ name: String) -> Target.Dependency { .target(name: name, condition: .when(traits: ["Programs"])) }
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
+let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
+let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
 let arguments = product("ArgumentParser", of: "swift-argument-parser", with: "Bench")
 let histogram = product("Histogram", of: "hdrhistogram-swift", with: "Bench")
 let metrics = product("CoreMetrics", of: "swift-metrics", with: "Metrics")
@@ -44,26 +46,27 @@ let lz4 = Target.Dependency.target(name: "CLZ4", condition: .when(traits: ["Comp
 
 // MARK: The layers, which docs/internals/architecture.md draws
 
-/// The protocol. It decides, and does no I/O.
-let core = layer("Sources/Core", module("TriremeCore"))
+/// The protocol, which decides and does no I/O, and below it the few values that a remote client needs too.
+let core = layer("Sources/Core", module("TriremeBasics"), module("TriremeCore", "TriremeBasics"))
 
 /// What the engine, the API and the clients all speak. Nothing here needs a replica or the shim.
 let base = layer(
     "Sources/Base",
-    module("TriremeConfiguration", "TriremeCore"),
+    module("TriremeConfiguration", "TriremeBasics"),
     module("TriremeStateMachine", "CTriremeMemory"),
     module("TriremeWire", "CTriremeMemory", "TriremeStateMachine"),
     .target(name: "CTriremeClock"),
     .target(name: "CTriremeMemory"),
     module(
-        "TriremeRequests", "CTriremeClock", "TriremeConfiguration", "TriremeCore", "TriremeStateMachine", "TriremeWire"),
+        "TriremeRequests", "CTriremeClock", "TriremeBasics", "TriremeConfiguration", "TriremeStateMachine",
+        "TriremeWire", deque),
     .target(name: "CTriremeThread"),
-    module("TriremeAwaits", "CTriremeMemory", "CTriremeThread", "TriremeConfiguration", "TriremeRequests"),
+    module("TriremeAwaits", "CTriremeMemory", "CTriremeThread", "TriremeConfiguration", "TriremeRequests", deque),
     module(
-        "TriremeTransactions", "TriremeAwaits", "TriremeConfiguration", "TriremeCore", "TriremeRequests",
+        "TriremeTransactions", "TriremeAwaits", "TriremeBasics", "TriremeConfiguration", "TriremeRequests",
         "TriremeStateMachine", "TriremeWire"),
     module("TriremeSchema", "TriremeConfiguration", "TriremeStateMachine", "TriremeTransactions", "TriremeWire"),
-    module("TriremeRegisters", "TriremeConfiguration", "TriremeCore", "TriremeWire"),
+    module("TriremeRegisters", "TriremeBasics", "TriremeConfiguration", "TriremeWire"),
     module("TriremeText", "TriremeConfiguration"))
 
 /// One replica: the protocol's disk and network, and its threads.
@@ -93,7 +96,7 @@ let api = layer(
         "TriremeExecution",
         "TriremePlacement", "TriremeReports",
         "TriremeRequests", "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
-        "TriremeTyped", "TriremeWire", encryption, logging),
+        "TriremeTyped", "TriremeWire", encryption, logging, deque),
     module(
         "TriremeTyped", "TriremeAwaits", "TriremeConfiguration", "TriremeRequests", "TriremeSchema",
         "TriremeStateMachine",
@@ -104,18 +107,17 @@ let api = layer(
 let remote = layer(
     "Sources/Remote",
     module(
-        "TriremeClientProtocol", "CTriremeSockets", "TriremeConfiguration", "TriremeCore", "TriremeRequests",
-        "TriremeTyped",
-        "TriremeWire", tls),
+        "TriremeClientProtocol", "CTriremeSockets", "TriremeBasics", "TriremeConfiguration", "TriremeRequests",
+        "TriremeTyped", "TriremeWire", tls),
     module(
-        "TriremeClient", "CTriremeSockets", "TriremeAwaits", "TriremeClientProtocol", "TriremeConfiguration",
-        "TriremeCore", "TriremeRegisters",
-        "TriremeRequests", "TriremeStateMachine", "TriremeTyped", "TriremeWire", tls),
+        "TriremeClient", "CTriremeSockets", "TriremeAwaits", "TriremeBasics", "TriremeClientProtocol",
+        "TriremeConfiguration", "TriremeRegisters", "TriremeRequests", "TriremeStateMachine", "TriremeTyped",
+        "TriremeWire", tls, deque),
     module(
         "TriremeServer", "CTrireme", "CTriremeSockets", "Trireme", "TriremeAwaits", "TriremeClientProtocol",
         "TriremeCore",
         "TriremeExecution",
-        "TriremeRuntime", access),
+        "TriremeRuntime", access, deque),
     .target(name: "CTriremeSockets"))
 
 /// A host with replicas of several shards.
@@ -177,7 +179,7 @@ let bindings = layer(
     module(
         "TriremeCAPI", "CCallbackGate", "COlderGlibc", "CTrireme", "CTriremeAPI", "Trireme", "TriremeClient",
         "TriremeClientProtocol", "TriremeCore", "TriremeExecution",
-        "TriremeRuntime", "TriremeServer", "TriremeShards", "TriremeStorage", admin, logging),
+        "TriremeRuntime", "TriremeServer", "TriremeShards", "TriremeStorage", admin, logging, deque),
     module("TriremeCTesting", "CTriremeAPI", "Trireme", "TriremeCAPI", "TriremeCore", "TriremeTesting"),
     .target(name: "CTriremeAPI"),
     .target(name: "CCallbackGate"),
@@ -193,7 +195,7 @@ let testKit = layer(
         "TriremeSimulator", "CTrireme", "TriremeConfiguration", "TriremeCore", "TriremeExecution", "TriremeRegisters",
         "TriremeRequests", "TriremeRuntime", "TriremeStateMachine", "TriremeStorage", "TriremeTransport",
         "TriremeTyped", "TriremeWire",
-        encryption),
+        encryption, heap),
     module("TriremeByzantineSimulator", "TriremeByzantineCore", "TriremeCore"))
 
 /// The command trireme and its benchmarks.
@@ -367,6 +369,7 @@ let package = Package(
     ],
     dependencies: [
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
+        .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
         .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
@@ -416,8 +419,8 @@ if Context.environment["TRIREME_FUZZ"] != nil {
 
 // `make race-test`. Swift 6.3 cannot compile the core for the thread sanitizer ("Invalid bitcast"): one thread runs that, without locks.
 if Context.environment["TRIREME_RACES"] != nil {
-    for target in package.targets where !["TriremeCore", "CoreCluster"].contains(target.name) && target.type != .system
-    {
+    for target in package.targets
+    where !["TriremeBasics", "TriremeCore", "CoreCluster"].contains(target.name) && target.type != .system {
         if target.name.hasPrefix("C") {
             target.cSettings = (target.cSettings ?? []) + [.unsafeFlags(["-fsanitize=thread"])]
         } else {

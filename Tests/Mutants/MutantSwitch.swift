@@ -1,4 +1,4 @@
-// Copied into the core of a mutated tree, never part of a build of this one: which mutant lives in this process.
+// Copied into the lowest module of a mutated tree, never part of a build of this one: which mutant lives in this process.
 import Glibc
 
 public enum MutantSwitch {

@@ -10,8 +10,8 @@ package.targets.append(
 package.targets.append(
     .executableTarget(
         name: "walks", dependencies: ["TriremeExplorer"], path: "Tests/Mutants/Walks", swiftSettings: settings))
-// The switch is in TriremeCore.
-package.targets.first { $0.name == "TriremeByzantineCore" }?.dependencies.append("TriremeCore")
+// The switch is in TriremeBasics.
+package.targets.first { $0.name == "TriremeByzantineCore" }?.dependencies.append("TriremeBasics")
 package.products = []
 do {
     var needed: Set<String> = [

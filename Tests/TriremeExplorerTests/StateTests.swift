@@ -78,7 +78,7 @@ import TriremeExplorer
         "Sequencing",
         "Lanes", "LaneTrack", "EntryHistory", "Executor", "StatusMessage", "Memory", "VoteRun", "Cut", "Entry",
         "Position",
-        "StatusNumber", "Ballot", "Retry", "VainWait", "CoreRandom", "Vow", "FastRound", "FastProposals",
+        "StatusNumber", "Ballot", "Retry", "VainWait", "Vow", "FastRound", "FastProposals",
         "VoteMarks", "DueTimes", "Rotation", "Readmission", "ClosedStarts", "Epochs", "Membership",
     ]
 

@@ -131,7 +131,10 @@ private final class Counter: PartitionedStateMachine {
         let others =
             #/(blkdiscard|wipefs|blockdev)( --[a-z]+)+|onlyCommand\(".*"\)|\.command\(".*", swift|--lane.*--batch|asks for trireme member readmit/#
         var phrases = 0
-        for module in ["API/Trireme", "API/TriremeControl", "Core/TriremeCore", "Sharding/TriremeShards/Disks"]
+        for module in [
+            "API/Trireme", "API/TriremeControl", "Core/TriremeBasics", "Core/TriremeCore",
+            "Sharding/TriremeShards/Disks",
+        ]
             + ["Runtime", "Storage", "Transport"].map({ "Engine/Trireme" + $0 })
         {
             for file in try FileManager.default.subpathsOfDirectory(atPath: "\(sources)/\(module)")

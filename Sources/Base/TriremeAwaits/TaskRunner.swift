@@ -1,6 +1,7 @@
 // Runs answered tasks on the thread that has taken their replies, so that an await wakes no further thread and stays in one cache.
 import CTriremeMemory
 import CTriremeThread
+import DequeModule
 import Glibc
 import Synchronization
 import TriremeRequests
@@ -30,7 +31,7 @@ package final class TaskRunner: @unchecked Sendable {
 
     private let mediumPriority: UInt8 = TaskPriority.medium.rawValue
     let presence: LoopPresence = LoopPresence()
-    @exclusivity(unchecked) private var ready: Fifo<UnownedJob> = Fifo()
+    @exclusivity(unchecked) private var ready: Deque<UnownedJob> = Deque()
     /// What the tasks have submitted meanwhile.
     @exclusivity(unchecked) private var kept: [Unmanaged<AwaitedCall>] = []
     /// Jobs for other executors. The loop may hold a lock while it adds them, and an executor may run a job at once.

@@ -1,5 +1,5 @@
 // The name of a cluster: what tells its datagrams and its logs from those of every other.
-import TriremeCore
+import TriremeBasics
 
 /// 128 bits, best random.
 public struct ClusterID: Hashable, Sendable, CustomStringConvertible, LosslessStringConvertible {

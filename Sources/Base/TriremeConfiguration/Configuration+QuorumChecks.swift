@@ -1,5 +1,5 @@
 // From the quorums that a configuration names to those that the core evaluates.
-import TriremeCore
+import TriremeBasics
 
 extension Configuration.QuorumSystem {
     /// Members that the form itself speaks of; `nil` where that is open.

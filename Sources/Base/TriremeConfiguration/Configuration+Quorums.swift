@@ -1,5 +1,5 @@
 // Which sets of members elect and decide, as a service says it (PROTOCOL §2; docs/concepts/quorums.md says what each form buys).
-import TriremeCore
+import TriremeBasics
 
 extension Configuration {
     /// Sizes of the quorums: of phase 1, of a classic round, of a fast round.

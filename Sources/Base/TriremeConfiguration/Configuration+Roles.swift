@@ -1,5 +1,5 @@
 // The roles of members, and what the cluster file says once members or quorums have changed (docs/operating/members.md).
-import TriremeCore
+import TriremeBasics
 
 /// What a member does in its cluster.
 public enum MemberRole: String, Sendable, CaseIterable {

@@ -1,5 +1,5 @@
 // What a configuration must satisfy before anything starts. Each refusal: what, found, needed, how to mend it.
-import TriremeCore
+import TriremeBasics
 
 extension Configuration {
     /// Bounds of the log's shape, in the units of the settings.

@@ -1,5 +1,5 @@
 // What all replicas of a cluster are told alike. Plain values; checked by `validate` before anything starts.
-import TriremeCore
+import TriremeBasics
 
 /// A cluster: who is in it, how its members reach each other, and what an acknowledgement means.
 ///
@@ -283,7 +283,8 @@ public struct Configuration: Sendable, Equatable {
     public var maximumReplyBytes: Int = Configuration.defaultMaximumReplyBytes
     /// Memory for replies that their clients have not taken yet, 16 at least. Reads and further commands wait long before it is spent. If the
     /// commands in flight spend it all the same, those with long replies are executed and fail with `replyDropped`.
-    public var replyBudgetMebibytes: Int = 1_024
+    public var replyBudgetMebibytes: Int = Configuration.defaultReplyBudgetMebibytes
+    package static let defaultReplyBudgetMebibytes: Int = 1_024
     /// What the keys and values of `trireme serve` may take, in each shard. The lowest limit of all members is in force. `nil`: no limit.
     package var storeMebibytes: Int?
     /// Most bytes of one command, up to 64 MiB. A command that no batch holds travels in pieces. Replicas of one cluster may differ.

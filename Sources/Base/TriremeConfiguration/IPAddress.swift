@@ -1,8 +1,8 @@
 // Addresses as text and as the kernel's structures.
 import Glibc
-import TriremeCore
+import TriremeBasics
 
-package typealias IPAddress = TriremeCore.IPAddress
+package typealias IPAddress = TriremeBasics.IPAddress
 
 extension IPAddress {
     /// An IPv4 address has no leading zeros, since some take those for octal.

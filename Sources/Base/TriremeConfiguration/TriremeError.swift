@@ -1,5 +1,5 @@
 // The one error that a service sees.
-import TriremeCore
+import TriremeBasics
 
 /// What went wrong: a code to branch on, one sentence for a person, and what lay beneath it.
 ///

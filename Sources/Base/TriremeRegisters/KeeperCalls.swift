@@ -1,6 +1,6 @@
 // Carries a host's questions to the keepers and their replies back: repetitions, timeouts and changes of epoch. It has no I/O and no clock of its own.
+import TriremeBasics
 import TriremeConfiguration
-import TriremeCore
 
 /// A call is one read, change or listing, and has one open question at a time. One thread uses this. Times are microseconds.
 package final class KeeperCalls {

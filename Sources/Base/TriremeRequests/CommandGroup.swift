@@ -1,8 +1,8 @@
 // Many commands of a task that waits for all their outcomes. Any thread.
 import Dispatch
 import Synchronization
+import TriremeBasics
 import TriremeConfiguration
-import TriremeCore
 
 /// Whoever ends it first resumes the task: the last outcome, a cancellation or a timeout. No task is resumed under its lock.
 package final class CommandGroup: Sendable {

@@ -1,4 +1,5 @@
 // The groups of commands that share one client, local or remote. One thread at a time.
+import DequeModule
 import TriremeConfiguration
 
 /// A client gives the outcomes of commands in their order, so their tags only have to say that they belong to a group.
@@ -6,10 +7,10 @@ package final class GroupQueue {
     /// The tags of groups count up from here.
     package static var firstTag: UInt64 { 1 << 63 }
 
-    @exclusivity(unchecked) private var waiting: Fifo<CommandGroup> = Fifo()
+    @exclusivity(unchecked) private var waiting: Deque<CommandGroup> = Deque()
     /// With so many waiting, those that are over are removed.
     @exclusivity(unchecked) private var sweepCount: Int = 64
-    @exclusivity(unchecked) private var inFlight: Fifo<(group: CommandGroup, indexes: Range<Int>)> = Fifo()
+    @exclusivity(unchecked) private var inFlight: Deque<(group: CommandGroup, indexes: Range<Int>)> = Deque()
     /// Of the oldest entry in flight: the commands without an outcome, and the outcomes that its group does not have yet.
     @exclusivity(unchecked) private var open: Range<Int> = 0..<0
     @exclusivity(unchecked) private var replies: ByteList = ByteList(expected: 0)
@@ -37,7 +38,7 @@ package final class GroupQueue {
             let isDone = group.offer(to: submit) { inFlight.append((group, $0)) }
             guard isDone || inFlight.count > before else { return }
             hasSubmitted = hasSubmitted || inFlight.count > before
-            waiting.popFirst()
+            _ = waiting.popFirst()
             guard isDone else { return waiting.append(group) }
         }
     }
@@ -48,7 +49,7 @@ package final class GroupQueue {
         while !waiting.isEmpty {
             count += waiting[0].refuse(ifDueBefore: time)
             guard waiting[0].isOver else { break }
-            waiting.popFirst()
+            _ = waiting.popFirst()
         }
         return count
     }
@@ -72,7 +73,7 @@ package final class GroupQueue {
         open = open.lowerBound + 1..<open.upperBound
         guard open.isEmpty else { return }
         publish()
-        inFlight.popFirst()
+        _ = inFlight.popFirst()
     }
 
     /// A group that times out then has the outcomes that have come.

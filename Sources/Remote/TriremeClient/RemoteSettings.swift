@@ -1,6 +1,6 @@
 // How a remote client finds its cluster and gets in.
+import TriremeBasics
 import TriremeClientProtocol
-import TriremeCore
 
 /// What a ``RemoteCluster``, a ``RemoteService`` or a ``RemoteClient`` is told.
 public struct RemoteSettings: Sendable {

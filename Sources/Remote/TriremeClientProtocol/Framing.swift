@@ -1,6 +1,6 @@
 // The greeting, the header of a message, and the fields that messages share (docs/reference/client-protocol.md).
+import TriremeBasics
 import TriremeConfiguration
-import TriremeCore
 import TriremeRequests
 
 package enum ClientProtocol {

@@ -1,4 +1,5 @@
 // One of the replica's clients, which all connections share for one kind of request. The listener's thread.
+import DequeModule
 import Trireme
 import TriremeClientProtocol
 
@@ -11,7 +12,7 @@ final class SharedClient {
     }
 
     @exclusivity(unchecked) var client: Client
-    @exclusivity(unchecked) private var tickets: Fifo<Ticket> = Fifo()
+    @exclusivity(unchecked) private var tickets: Deque<Ticket> = Deque()
     private var wantsBuffers: Bool = false
 
     init(_ replica: Replica, _ mailbox: Mailbox) throws(TriremeError) {
@@ -57,7 +58,7 @@ final class SharedClient {
         while !tickets.isEmpty {
             let ticket = tickets[0]
             let count = ticket.connection.takeOutcomes(of: ticket.queue, from: &client, limit: ticket.count)
-            if count == ticket.count { tickets.popFirst() } else { tickets[0].count -= count }
+            if count == ticket.count { _ = tickets.popFirst() } else { tickets[0].count -= count }
             if count > 0 { body(ticket.connection) }
             if count < ticket.count { return }
         }

@@ -1,5 +1,6 @@
 // The convenient way to a replica: one allocation a command.
 import CTrireme
+import DequeModule
 import Synchronization
 import TriremeAwaits
 import TriremeRuntime
@@ -18,7 +19,7 @@ final class AsyncSubmitter: CallTaker, @unchecked Sendable {
         var queue = WaitingCalls()
         let groups: GroupQueue = GroupQueue()
         /// What the client has, each with a reference, oldest first. The oldest ones were there at the last patrol.
-        var inFlight: Fifo<Unmanaged<AwaitedCall>> = Fifo()
+        var inFlight: Deque<Unmanaged<AwaitedCall>> = Deque()
         var seenInFlight: Int = 0
         var oldestTag: UInt64 = 0
         var isPatrolled: Bool = false

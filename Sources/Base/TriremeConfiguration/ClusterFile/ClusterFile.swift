@@ -1,5 +1,5 @@
 // The cluster's one JSON file. The same file lies at every replica.
-import TriremeCore
+import TriremeBasics
 
 extension Configuration {
     /// Reads the JSON file that `trireme serve --config` takes, and checks it.

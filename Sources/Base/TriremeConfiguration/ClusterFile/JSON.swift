@@ -1,5 +1,5 @@
 // JSON as it is written: members stay in the order in which they were given, so that two reports compare line by line.
-import TriremeCore
+import TriremeBasics
 
 package indirect enum JSON: Sendable, Equatable, ExpressibleByStringLiteral {
     case null

@@ -1,5 +1,5 @@
 // What people type or paste into JSON files by mistake, in words: the cause of a syntax error instead of its symptom.
-import TriremeCore
+import TriremeBasics
 
 extension SettingsParser {
     /// What was to come where something else stands.

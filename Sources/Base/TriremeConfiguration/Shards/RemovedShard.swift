@@ -1,5 +1,5 @@
 // What stays of a shard that was removed (PROTOCOL §22).
-import TriremeCore
+import TriremeBasics
 
 /// Other shards and stale routers may still name the shard, so everybody has to learn where its ranges went.
 package struct RemovedShard: Sendable, Equatable, LosslessStringConvertible {

@@ -1,7 +1,7 @@
 // Runs a caller's transactions. It keeps nothing that the shards need: when it dies, they finish by themselves.
 import Synchronization
+import TriremeBasics
 import TriremeConfiguration
-import TriremeCore
 import TriremeRequests
 
 /// It knows commands only as bytes with keys.

@@ -1,6 +1,6 @@
 // What moves need of the shards: their steps, and where each shard says that its ranges are.
+import TriremeBasics
 import TriremeConfiguration
-import TriremeCore
 import TriremeRequests
 
 extension TransactionRounds {

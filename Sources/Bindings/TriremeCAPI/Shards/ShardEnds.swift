@@ -1,6 +1,7 @@
 // The clients behind one routing client, and which of them have news. The client's thread.
 import CTriremeAPI
 import CTriremeSockets
+import DequeModule
 import Glibc
 import Trireme
 import TriremeClient
@@ -57,7 +58,7 @@ final class ShardEnds {
     @exclusivity(unchecked) private var slots: [Slot]
     @exclusivity(unchecked) private var unflushed: [Int] = []
     /// By `Use`: the slots that may have news, the longest waiting first.
-    private var due: [Fifo<Int>] = [Fifo(), Fifo()]
+    private var due: [Deque<Int>] = [Deque(), Deque()]
     private var events: [epoll_event]
     /// The caller may read the bytes of their last completions until the next poll.
     private var replaced: [any ShardEnd] = []

@@ -1,15 +1,5 @@
 // Names of things in lanes: who, which incarnation, how far (PROTOCOL §2).
 
-/// A member's identity within a configuration, which is also its lane index: 0 ..< 15.
-public struct ReplicaID: Hashable, Comparable, Sendable, CustomStringConvertible {
-    public let rawValue: UInt8
-    @inlinable public init(_ rawValue: UInt8) { self.rawValue = rawValue }
-    @inlinable public init(_ rawValue: Int) { self.rawValue = UInt8(truncatingIfNeeded: rawValue) }
-    @inlinable public var index: Int { Int(rawValue) }
-    @inlinable public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
-    public var description: String { "\(rawValue)" }
-}
-
 /// One incarnation of a lane's owner: (epoch of joining, counter), compared lexicographically. The owner raises the
 /// counter durably at every start, before it sends anything (PROTOCOL §2 ◆).
 public struct Generation: BitwiseCopyable, Hashable, Comparable, Sendable, CustomStringConvertible {

@@ -1,15 +1,5 @@
 // Which seats are taken, in which roles, and what a quorum of them is (PROTOCOL §10, roles).
 
-/// What the member in a seat does.
-public enum SeatRole: UInt8, Sendable, CaseIterable {
-    case vacant
-    /// It follows the order, and never promises or votes ◆.
-    case learner
-    /// It stores and votes, and has no state.
-    case witness
-    case voter
-}
-
 /// The roles and quorums of one epoch.
 public struct Shape: Equatable, Sendable {
     /// Voters and witnesses. Quorums contain nobody else ◆.

@@ -126,3 +126,18 @@ extension Memory {
         w.leaveOut(&starts, as: LatestStarts())
     }
 }
+
+extension StateWalk {
+    /// An IPv4 address takes one number.
+    mutating func visit(_ value: inout IPAddress) {
+        var first: UInt64 = UInt64(value.low) | (value.isV6 ? 1 << 32 : 0)
+        visit(&first)
+        if first >> 32 == 0 {
+            value = IPAddress(v4: UInt32(first))
+            return
+        }
+        value.low = UInt32(truncatingIfNeeded: first)
+        visit(&value.middle)
+        visit(&value.high)
+    }
+}

@@ -1,4 +1,5 @@
 // The unanswered requests of one queue, kept so that another replica can get them. Pure.
+import DequeModule
 import TriremeClientProtocol
 
 /// What the requests of one message share.
@@ -56,7 +57,7 @@ final class Backlog {
 
     private let bytes: StreamBuffer = StreamBuffer()
     private let tags: StreamBuffer = StreamBuffer()
-    @exclusivity(unchecked) private var runs: Fifo<Run> = Fifo()
+    @exclusivity(unchecked) private var runs: Deque<Run> = Deque()
     @exclusivity(unchecked) private var ranges: KeptRanges = KeptRanges()
     /// The run that takes more requests. It follows `runs`.
     @exclusivity(unchecked) private var open: Run?
@@ -253,7 +254,7 @@ final class Backlog {
             body(removeOldest(), wasSent)
         }
         bytes.removeFirst(bytes.count)
-        (runs, open, firstInRuns, sent) = (Fifo(), nil, oldest, (0, 0, oldest))
+        (runs, open, firstInRuns, sent) = (Deque(), nil, oldest, (0, 0, oldest))
     }
 
     func shrink() { for buffer in [bytes, tags] { buffer.shrink() } }

@@ -1,5 +1,5 @@
 // The errors that a remote client gives by itself.
-import TriremeCore
+import TriremeBasics
 
 extension TriremeError {
     static let clientIsFull: TriremeError = TriremeError(

@@ -1,6 +1,6 @@
 // The session in which a client's commands go: opened for the first one, kept alive, and renewed. Pure.
+import TriremeBasics
 import TriremeClientProtocol
-import TriremeCore
 
 struct ClientSession {
     enum Request: Equatable {

@@ -1,4 +1,5 @@
 // What a client asks and what it is answered, over one connection after another. Pure: it has no socket and no clock.
+import DequeModule
 import TriremeClientProtocol
 
 /// Gives each tag exactly one outcome. `body` may add requests.
@@ -24,9 +25,9 @@ package final class Conversation {
     /// The time of the last ``write(to:now:clock:)``.
     private var writtenAt: UInt64 = 0
     /// Outcomes that the client has given itself. They come before all others.
-    private var settled: Fifo<(tag: UInt64, outcome: RawOutcome)> = Fifo()
+    private var settled: Deque<(tag: UInt64, outcome: RawOutcome)> = Deque()
     /// The tags that ``failsFast`` has refused. They keep no order with other outcomes, so they hold nothing back.
-    private var shed: Fifo<UInt64> = Fifo()
+    private var shed: Deque<UInt64> = Deque()
     /// What the last limit has left of a message.
     private var unread: (queue: RequestQueue, position: CommandPosition, items: Items)?
     /// For each backlog, how long it has waited for an outcome.

@@ -1,8 +1,9 @@
 // A client's changes of holds. One is in flight at a time, so a replica takes them in their order. Pure.
+import DequeModule
 import TriremeClientProtocol
 
 struct HoldRequests {
-    private var waiting: Fifo<(request: HoldRequest, tag: UInt64)> = Fifo()
+    private var waiting: Deque<(request: HoldRequest, tag: UInt64)> = Deque()
     /// The tag whose outcome the present connection owes. It may have been given up.
     private var inFlight: UInt64?
 

@@ -1,8 +1,9 @@
 // The range of each unanswered request's key, so that the request can follow its key when its shard is removed. Pure.
+import DequeModule
 
 /// Requests go by their numbers in a ``Backlog``. A client that names no keys keeps nothing here.
 struct KeptRanges {
-    private var entries: Fifo<(number: UInt64, range: Int)> = Fifo()
+    private var entries: Deque<(number: UInt64, range: Int)> = Deque()
 
     mutating func keep(_ range: Int, of number: UInt64) {
         assert(entries.isEmpty || entries[entries.count - 1].number < number, "the numbers of requests do not rise")
@@ -10,7 +11,7 @@ struct KeptRanges {
     }
 
     mutating func forget(below number: UInt64) {
-        while !entries.isEmpty, entries[0].number < number { entries.popFirst() }
+        while !entries.isEmpty, entries[0].number < number { _ = entries.popFirst() }
     }
 
     func contains(from first: UInt64, where isMeant: (Int) -> Bool) -> Bool {

@@ -1,5 +1,6 @@
 // Requests that have met a lock, between two attempts. Pure.
-import TriremeCore
+import DequeModule
+import TriremeBasics
 
 /// The service has not executed such a request, so the next attempt is a new request with the same tag.
 struct LockWaiters {
@@ -18,8 +19,8 @@ struct LockWaiters {
     private static let nanosecondsForByte: UInt64 = 100
 
     private let timeout: UInt64
-    private var eager: Fifo<Waiter> = Fifo()
-    private var pausing: Fifo<(until: UInt64, waiter: Waiter)> = Fifo()
+    private var eager: Deque<Waiter> = Deque()
+    private var pausing: Deque<(until: UInt64, waiter: Waiter)> = Deque()
     /// Each attempt moves this time forward by its cost. A waiter that pauses is not due before it.
     private var spentUntil: UInt64 = 0
     private(set) var byteCount: Int = 0

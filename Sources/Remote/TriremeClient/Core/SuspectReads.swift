@@ -1,6 +1,6 @@
 // The reads that a replica has named on one connection, and which of them are to blame when that ends. Pure.
+import TriremeBasics
 import TriremeClientProtocol
-import TriremeCore
 
 package struct SuspectReads {
     /// More than a replica has threads.

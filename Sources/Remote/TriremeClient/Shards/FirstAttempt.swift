@@ -1,6 +1,6 @@
 // The first attempt of a routed request, which nearly always is the only one.
 import TriremeAwaits
-import TriremeCore
+import TriremeBasics
 
 /// A typed handle fills the call and awaits it as it does without shards. Unless that gives a value, the router's loop takes over.
 @usableFromInline package struct FirstAttempt {

@@ -1,4 +1,5 @@
 // The order in which requests follow their keys from shard to shard. Pure.
+import DequeModule
 import TriremeRequests
 
 /// Each shard answers in order, so the requests of one key keep their order if all take the same hops. A removed shard takes no more
@@ -24,7 +25,7 @@ package struct MovedQueue<Request> {
         case wait
     }
 
-    private var waiting: Fifo<(request: Request, way: Way)> = Fifo()
+    private var waiting: Deque<(request: Request, way: Way)> = Deque()
 
     package init() {}
 
@@ -45,7 +46,7 @@ package struct MovedQueue<Request> {
         if case .backFrom = way, let next = heir(target) { target = next }
         guard heir(target) != nil else { return .send(to: target) }
         guard !hasRequests(target) else { return .wait }
-        waiting.popFirst()
+        _ = waiting.popFirst()
         waiting.append((request, .backFrom(target)))
         return .passed
     }

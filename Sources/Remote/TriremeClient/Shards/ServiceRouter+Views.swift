@@ -1,5 +1,5 @@
 // Views that fold the states of several shards, each of which one site writes (docs/coding/home-shards.md).
-import TriremeCore
+import TriremeBasics
 
 /// What a view has found.
 public struct ShardView<Value> {

@@ -1,8 +1,8 @@
 // Keeps a conversation connected to a replica that serves it.
 import CTriremeSockets
 import Glibc
+import TriremeBasics
 import TriremeClientProtocol
-import TriremeCore
 
 final class Connector {
     static let tickNanoseconds: UInt64 = 50_000_000

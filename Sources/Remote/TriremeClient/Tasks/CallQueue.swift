@@ -1,4 +1,5 @@
 // The calls of one kind that wait for room in flight. The client's thread.
+import DequeModule
 import TriremeAwaits
 import TriremeClientProtocol
 
@@ -7,7 +8,7 @@ final class CallQueue {
     private let client: RemoteClient
     /// `nil` for holds and registers, which have no limit.
     private let kind: RequestQueue?
-    @exclusivity(unchecked) private var calls: Fifo<AwaitedCall> = Fifo()
+    @exclusivity(unchecked) private var calls: Deque<AwaitedCall> = Deque()
     /// So many of the newest have not been alerted, if they still wait.
     @exclusivity(unchecked) private var unalerted: Int = 0
     private var limit: FlightLimit
@@ -58,7 +59,7 @@ final class CallQueue {
                 if error.code == .overloaded { return false }
                 call.refuse(error)
             }
-            calls.popFirst()
+            _ = calls.popFirst()
         }
         return true
     }

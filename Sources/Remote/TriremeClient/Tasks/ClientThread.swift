@@ -1,8 +1,8 @@
 // The thread that runs one fast client for any number of tasks.
 import Synchronization
 import TriremeAwaits
+import TriremeBasics
 import TriremeClientProtocol
-import TriremeCore
 
 /// Tasks post jobs. All else belongs to the thread. It also runs the answered tasks, and another thread takes over if one of those blocks.
 @usableFromInline final class ClientThread: CallTaker, @unchecked Sendable {

@@ -1,6 +1,7 @@
 // The entries of one subscription, between the client's thread and the consumer's task.
+import DequeModule
 import Synchronization
-import TriremeCore
+import TriremeBasics
 
 /// When it is full, the subscription ends, and begins again after the last entry once the consumer has taken them. So a slow consumer
 /// holds up no reply.
@@ -12,7 +13,7 @@ final class FeedBuffer: Sendable {
         case cancelled
     }
     private struct State {
-        var chunks: Fifo<FeedChunk> = Fifo()
+        var chunks: Deque<FeedChunk> = Deque()
         var bytes: Int = 0
         /// The subscription has ended, and begins again with the last chunk.
         var wasFull: Bool = false

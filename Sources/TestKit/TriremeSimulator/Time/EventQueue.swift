@@ -1,4 +1,5 @@
 // Virtual time: what happens next. The world's thread owns it.
+import HeapModule
 
 /// Something that happens at a moment of virtual time. What its fields mean depends on its kind.
 package struct WorldEvent {
@@ -45,79 +46,41 @@ package struct WorldEvent {
     }
 }
 
-/// A heap of events, four children to a node. Events of one moment come in the order in which they were scheduled, so
-/// that a run is a function of its seed.
+/// Events of one moment come in the order in which they were scheduled, so that a run is a function of its seed.
+extension WorldEvent: Comparable {
+    package static func < (a: Self, b: Self) -> Bool { (a.time, a.order) < (b.time, b.order) }
+    package static func == (a: Self, b: Self) -> Bool { (a.time, a.order) == (b.time, b.order) }
+}
+
 package final class EventQueue {
-    @exclusivity(unchecked) private var base: UnsafeMutablePointer<WorldEvent>
-    @exclusivity(unchecked) private var capacity = 4096
-    @exclusivity(unchecked) package private(set) var count = 0
+    @exclusivity(unchecked) private var events: Heap<WorldEvent> = Heap()
     @exclusivity(unchecked) private var scheduled: UInt64 = 0
     /// The present, in nanoseconds since the run began.
     @exclusivity(unchecked) package private(set) var now: UInt64 = 0
 
-    package init() { base = .allocate(capacity: capacity) }
-    deinit { base.deallocate() }
+    package init() {}
+    package var count: Int { events.count }
 
     package func schedule(_ event: WorldEvent) {
         precondition(event.time >= now, "an event in the past")
-        if count == capacity { grow() }
         var event = event
         scheduled += 1
         event.order = scheduled
-        var hole = count
-        count += 1
-        while hole > 0 {
-            let parent = (hole - 1) >> 2
-            guard Self.isEarlier(event, base[parent]) else { break }
-            base[hole] = base[parent]
-            hole = parent
-        }
-        base[hole] = event
+        events.insert(event)
     }
 
     /// When the earliest event comes.
-    package var next: UInt64 { count > 0 ? base[0].time : .max }
+    package var next: UInt64 { events.min?.time ?? .max }
     /// Moves the present of an empty queue.
     func skip(to time: UInt64) {
-        precondition(count == 0, "there are events already")
+        precondition(events.isEmpty, "there are events already")
         now = time
     }
 
     /// Takes the earliest event and moves the present to it.
     package func pop() -> WorldEvent? {
-        guard count > 0 else { return nil }
-        let first = base[0]
+        guard let first = events.popMin() else { return nil }
         now = first.time
-        count -= 1
-        guard count > 0 else { return first }
-        let last = base[count]
-        var hole = 0
-        while true {
-            let child = hole << 2 + 1
-            guard child < count else { break }
-            var least = child
-            var other = child + 1
-            let end = min(child + 4, count)
-            while other < end {
-                if Self.isEarlier(base[other], base[least]) { least = other }
-                other += 1
-            }
-            guard Self.isEarlier(base[least], last) else { break }
-            base[hole] = base[least]
-            hole = least
-        }
-        base[hole] = last
         return first
-    }
-
-    @inline(__always) private static func isEarlier(_ a: WorldEvent, _ b: WorldEvent) -> Bool {
-        a.time != b.time ? a.time < b.time : a.order < b.order
-    }
-    private func grow() {
-        let larger = UnsafeMutablePointer<WorldEvent>.allocate(capacity: capacity * 2)
-        larger.moveInitialize(from: base, count: count)
-        base.deallocate()
-        base = larger
-        capacity *= 2
     }
 }

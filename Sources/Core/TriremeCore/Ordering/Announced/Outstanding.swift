@@ -58,9 +58,6 @@ public struct Outstanding: Equatable, Sendable, CustomStringConvertible {
 }
 
 extension Quorums {
-    /// Whether ballots may name who decides in them: any two `Q1` meet whatever else is known of them, since each is more than half of
-    /// the members ◆.
-    public var mayAnnounce: Bool { phase1 * 2 > members }
 
     /// Whether these decide in a classic half of a ballot: where it names members, only a `Q2` among those (PROTOCOL §14 ◆).
     @inlinable public func isClassic(_ voters: MemberSet, in ballot: Ballot) -> Bool {

@@ -5,10 +5,10 @@ public struct QuorumCode: Equatable, Sendable {
     /// One word for each seat: a members entry stores it in the place of that lane's digest.
     public static let capacity: Int = 8 * Limits.members
 
-    var words = InlineArray<15, UInt64>(repeating: 0)
+    package var words = InlineArray<15, UInt64>(repeating: 0)
 
     public static var founding: QuorumCode { QuorumCode() }
-    init() {}
+    package init() {}
 
     /// - Throws: where the plan needs more than ``capacity`` bytes.
     public init(_ plan: QuorumPlan) throws(QuorumError) {
@@ -28,13 +28,13 @@ public struct QuorumCode: Equatable, Sendable {
         return decoder.takePlan()
     }
 
-    subscript(place: Int) -> UInt8 {
+    package subscript(place: Int) -> UInt8 {
         get { UInt8(truncatingIfNeeded: words[place / 8] >> (8 * (place % 8))) }
         set { words[place / 8] ^= UInt64(self[place] ^ newValue) << (8 * (place % 8)) }
     }
 
     /// Bytes up to the last one that is not zero.
-    var count: Int { (0..<Self.capacity).last { self[$0] != 0 }.map { $0 + 1 } ?? 0 }
+    package var count: Int { (0..<Self.capacity).last { self[$0] != 0 }.map { $0 + 1 } ?? 0 }
 
     public static func == (a: Self, b: Self) -> Bool { a.words.indices.allSatisfy { a.words[$0] == b.words[$0] } }
 }

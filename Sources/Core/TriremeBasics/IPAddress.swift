@@ -67,37 +67,3 @@ extension IPAddress: CustomStringConvertible {
             ? text(groups[...]) : text(groups[..<zeros.lowerBound]) + "::" + text(groups[zeros.upperBound...])
     }
 }
-
-extension WireWriter {
-    /// Writes 4 bytes, or 16 if `isWide`.
-    mutating func put(_ address: IPAddress, isWide: Bool) {
-        precondition(isWide || !address.isV6, "an IPv6 address does not fit 4 bytes")
-        put(address.low)
-        guard isWide else { return }
-        put(address.middle)
-        put(address.high)
-    }
-}
-
-extension WireReader {
-    mutating func takeAddress(isWide: Bool) -> IPAddress {
-        var address = IPAddress(v4: take())
-        if isWide { (address.middle, address.high) = (take(), take()) }
-        return address
-    }
-}
-
-extension StateWalk {
-    /// An IPv4 address takes one number.
-    mutating func visit(_ value: inout IPAddress) {
-        var first: UInt64 = UInt64(value.low) | (value.isV6 ? 1 << 32 : 0)
-        visit(&first)
-        if first >> 32 == 0 {
-            value = IPAddress(v4: UInt32(first))
-            return
-        }
-        value.low = UInt32(truncatingIfNeeded: first)
-        visit(&value.middle)
-        visit(&value.high)
-    }
-}

@@ -107,6 +107,10 @@ public struct Quorums: Hashable, Sendable {
     /// Whether they are what a cluster has unless somebody chooses others: a majority elects, and half or a majority decides.
     public var areMajorities: Bool { areCounting && phase1 == members / 2 + 1 && classic <= phase1 }
 
+    /// Whether ballots may name who decides in them: any two `Q1` meet whatever else is known of them, since each is more than half of
+    /// the members ◆.
+    @inlinable public var mayAnnounce: Bool { phase1 * 2 > members }
+
     /// The same quorums of other members, in the order of their numbers.
     public func placed(on seats: MemberSet) -> Quorums {
         precondition(seats.count <= members)
@@ -118,7 +122,7 @@ public struct Quorums: Hashable, Sendable {
     @inlinable public func isPhase1(_ set: MemberSet) -> Bool { holds(set, least: phase1, table: 0) }
     @inlinable public func isClassic(_ set: MemberSet) -> Bool { holds(set, least: classic, table: 1) }
     @inlinable public func isFast(_ set: MemberSet) -> Bool { holds(set, least: fast, table: 2) }
-    package func isAnyQuorum(alone member: ReplicaID) -> Bool {
+    @inlinable package func isAnyQuorum(alone member: ReplicaID) -> Bool {
         let alone = MemberSet(bits: 1 << member.rawValue)
         return isPhase1(alone) || isClassic(alone) || isFast(alone)
     }

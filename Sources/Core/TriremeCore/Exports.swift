@@ -1,0 +1,2 @@
+// Whoever uses the core needs its members, quorums and sentences too.
+@_exported import TriremeBasics
