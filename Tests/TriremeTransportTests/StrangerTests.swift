@@ -101,7 +101,7 @@ import TriremeTransport
         #expect(turn(nodes) { nodes[0].seen.count >= 4 && nodes[2].seen.count >= 2 })
         for node in nodes {
             #expect(node.network.counters.refused == 0, "nor does a replica count what it hears of itself")
-            #expect(node.network.strangers.last == nil)
+            #expect(node.network.senders.strangers.last == nil)
             #expect(node.network.probes.unicastMembers == 0)
         }
     }
@@ -131,9 +131,9 @@ import TriremeTransport
         #expect(counters.probesReceived == 0 && counters.probeRepliesSent == 0)
         #expect(mine.network.probes.reach(of: ReplicaID(1)) == .unknown)
         let told = Stranger(address: Self.local(9), member: ReplicaID(1))
-        #expect(mine.network.strangers.last?.stranger == told)
-        #expect(mine.network.strangers.takeNotice(now: trm_monotonic_nanoseconds()) == told)
-        #expect(mine.network.strangers.takeNotice(now: trm_monotonic_nanoseconds()) == nil)
+        #expect(mine.network.senders.strangers.last?.stranger == told)
+        #expect(mine.network.takeStranger(now: trm_monotonic_nanoseconds()) == told)
+        #expect(mine.network.takeStranger(now: trm_monotonic_nanoseconds()) == nil)
     }
 
     /// The replica and a copy of its data directory that was started on another machine.
@@ -143,12 +143,13 @@ import TriremeTransport
         let copy = try Node(Self.options(me, at: place, [me: 9]))
         #expect(
             turn([original, copy], tick: true) {
-                original.network.strangers.last != nil && copy.network.strangers.last != nil
+                original.network.senders.strangers.last != nil && copy.network.senders.strangers.last != nil
             })
         let home = Self.local(UInt32(me + 1))
         #expect(
-            original.network.strangers.last?.stranger == Stranger(address: Self.local(9), member: ReplicaID(me)))
-        #expect(copy.network.strangers.last?.stranger == Stranger(address: home, member: ReplicaID(me)))
+            original.network.senders.strangers.last?.stranger == Stranger(address: Self.local(9), member: ReplicaID(me))
+        )
+        #expect(copy.network.senders.strangers.last?.stranger == Stranger(address: home, member: ReplicaID(me)))
     }
 
     /// Replica 0 has a file that names both addresses of replica 1, whose own file is still the old one.
@@ -178,7 +179,7 @@ import TriremeTransport
         }
         try meet(Node(options(1, [1: 2])))
         try meet(Node(options(1, [1: 5])))
-        #expect(stays.network.strangers.last == nil)
+        #expect(stays.network.senders.strangers.last == nil)
     }
 
     /// Before it is heard, batches in fragments go to one of its addresses whole, and to the other the next time.

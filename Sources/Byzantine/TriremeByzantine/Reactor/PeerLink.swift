@@ -50,7 +50,7 @@ final class PeerLink {
     /// Datagrams that did not decrypt, were replayed, or made no sense.
     var droppedDatagrams: UInt64 { Refusal.allCases.reduce(0) { $0 &+ network.counters[$1] } }
     /// When the link last refused a datagram of another history.
-    var otherHistoryAt: UInt64 { network.otherHistoryAt[other.index] }
+    var otherHistoryAt: UInt64 { network.senders.otherHistoryAt[other.index] }
 
     /// The bytes are valid during the call.
     func receive(_ take: (UnsafeRawBufferPointer) -> Void, founding: (FoundingMessage) -> Void) {

@@ -18,7 +18,7 @@ extension UDPNetwork {
     mutating func endReceiving(_ transport: PacketTransport) -> UInt32? {
         if let token = transport.takeToken() { return token }
         transport.expire()
-        framing.expireAssemblies(now: now, free: &free, counters: &counters)
+        inbound.expireAssemblies(of: &framing, now: now, counters: &counters)
         if transport.excludingOrigins != sockets.leftLanes { sockets.leave(transport.excludingOrigins, options) }
         sendRuns(isTurnOver: false)
         return transport.takeToken()
@@ -37,12 +37,12 @@ extension UDPNetwork {
         let count = sends.transport.writeReceipt(for: member, clock: trm_realtime_nanoseconds(), to: sends.scratch)
         let body = UnsafeRawBufferPointer(start: sends.scratch, count: count)
         counters.receiptsSent &+= 1
-        let (shared, bit) = (lastControl, MemberSet(only: member).bits)
+        let (shared, bit) = (outbound.lastControl, MemberSet(only: member).bits)
         let ways = unicastMembers & bit == 0 ? bit | Transmission.multicastBit : bit
         guard shared.destinations & ways == 0 || !join(.receipt, body, shared.destinations) else { return }
         send(.receipt, body, to: member)
         // The next member's receipt may still fit there.
-        lastControl = shared
+        outbound.keepOpen(shared)
     }
 
     // MARK: Runs
@@ -51,14 +51,14 @@ extension UDPNetwork {
         guard let sends = packetSends, sends.transport.mayHaveRun else { return }
         // The turn may have taken a while, which would look like a queue.
         let now = trm_monotonic_nanoseconds()
-        while batchSlots.freeCount >= others.nonzeroBitCount,
+        while outbound.freeBatchSlots >= others.nonzeroBitCount,
             let run = sends.transport.nextRun(framing.slicing, isTurnOver: isTurnOver, now: now)
         {
             let unreached = MemberSet(bits: options.unicastOnly ? others : probes.unicastMembers)
             let group = sends.transport.multicastReceivers(of: run, unreached: unreached)
             let copies = run.receivers.subtracting(group)
             let encrypted =
-                framing.encrypts ? framing.encrypt(run, headers: sends.scratch, into: encryptedCopies.take()!) : nil
+                outbound.encrypt(run, sends, framing: &framing)
             let place = sends.begin(run, encrypted: encrypted, sends: copies.count + min(group.count, 1))
             if !group.isEmpty { send(run, encrypted, place: place, to: group, byMulticast: true) }
             for member in copies { send(run, encrypted, place: place, to: MemberSet(only: member), byMulticast: false) }
@@ -72,16 +72,15 @@ extension UDPNetwork {
         _ run: PacketRun, _ encrypted: EncryptedFrame?, place: Int, to members: MemberSet, byMulticast: Bool
     ) {
         let member = byMulticast ? nil : members.bits.trailingZeroBitCount
-        let address = nextBatchAddress(of: member)
-        let slot = batchSlots.take(to: address, port: batchPort(of: member), note: place)!
-        if let encrypted { batchSlots.append(slot, encrypted.bytes.baseAddress!, encrypted.bytes.count) }
-        let bytes =
-            encrypted?.bytes.count
-            ?? framing.cut(run, headers: batchSlots.bytes(slot)) { batchSlots.append(slot, $0, $1) }
-        guard submit(batchSlot: slot, to: member, as: .sendRun) else {
+        let (address, socket) = (nextBatchAddress(of: member), batchSocket(to: member))
+        guard
+            let (slot, bytes) = outbound.send(
+                run, encrypted, place: place, of: packetSends!, to: address, port: batchPort(of: member),
+                through: socket, framing: &framing)
+        else {
             // The receipts will show these packets as lost.
             counters.batchSendsDropped &+= 1
-            return packetSends!.endSend(at: place, &encryptedCopies)
+            return
         }
         if byMulticast, run.isWhole, members.bits == others { openBehind(bytes, slot: slot) }
         count(bytes: bytes, fragments: run.isWhole ? 0 : run.packets, receivers: UInt64(members.count))
@@ -90,9 +89,8 @@ extension UDPNetwork {
     /// Returns whether the engine has something to do now.
     mutating func finishRun(slot: Int) -> Bool {
         let sends = packetSends!
-        let wasFull = batchSlots.freeCount < others.nonzeroBitCount
-        sends.endSend(at: batchSlots.note(slot), &encryptedCopies)
-        batchSlots.release(slot)
+        let wasFull = outbound.freeBatchSlots < others.nonzeroBitCount
+        outbound.finishRun(slot: slot, of: sends)
         return wasFull || sends.transport.hasToken
     }
 
@@ -100,8 +98,8 @@ extension UDPNetwork {
 
     /// A socket is replaced only while no send waits for it.
     mutating func changeWays(_ transport: PacketTransport) {
-        while batchSlots.freeCount == batchSlots.count, let change = transport.takeChange() {
-            pathReport.add(change, now: now)
+        while !outbound.isSendingBatches, let change = transport.takeChange() {
+            paths.note(change, now: now)
             if case .lossyMulticast = change { counters.multicastLosses &+= 1 }
             guard case .newPort(let member, let ofMulticast, _) = change else { continue }
             counters.sourcePortChanges &+= 1

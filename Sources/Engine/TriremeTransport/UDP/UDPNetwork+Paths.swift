@@ -4,31 +4,23 @@ import Glibc
 import TriremeCore
 
 extension UDPNetwork {
-    /// How soon groups are joined anew, at first and at the latest.
-    /// Joining talks to the local switch alone, and the wait doubles.
-    private static var rejoinNanoseconds: ClosedRange<UInt64> { 100_000_000...10_000_000_000 }
-
-    private static var interfaceCheckNanoseconds: UInt64 { 1_000_000_000 }
-    /// A route that changes for a moment can make the kernel refuse the offload. Each further trial costs the repair of one window.
-    private static var offloadRetryNanoseconds: UInt64 { 5_000_000_000 }
-
-    /// Loopback carries what its interface says.
-    var asksPaths: Bool { packetSends != nil }
+    public var probes: ProbeState { _read { yield paths.probes } }
+    package var isLate: Bool { paths.isLate(now: now) }
     /// Bytes that the next datagrams may have, IP's header included.
-    public var mtuBytes: Int { paths.mtuBytes }
+    public var mtuBytes: Int { paths.sizes.mtuBytes }
 
     /// Whether this replica sends packet by packet, since the kernel has lately refused to cut its frames.
-    public var isOffloadRefused: Bool { offloadRetryAt != .max }
+    public var isOffloadRefused: Bool { paths.isOffloadRefused }
 
     /// Whether a route or a path carries less than the interface.
-    public var isMTUReduced: Bool { asksPaths && mtuBytes < ceiling.interfaceBytes }
+    public var isMTUReduced: Bool { paths.isMTUReduced }
     /// See ``PathSizes/findNarrow(among:)``.
     public mutating func findNarrowPaths(among connected: MemberSet) -> MemberSet {
         paths.findNarrow(among: connected)
     }
 
     /// Whether multicast fails to reach a member in another subnet.
-    public var isMulticastUnrouted: Bool { !options.unicastOnly && probes.unicastMembers & routedMembers.bits != 0 }
+    public var isMulticastUnrouted: Bool { !options.unicastOnly && paths.lacksRoutedMulticast }
 
     /// Members that are sent their own copies, one bit each.
     public var unicastMembers: UInt16 {
@@ -47,9 +39,8 @@ extension UDPNetwork {
         }
         framing.addresses.set(address, of: member)
         addresses.move(member, to: address)
-        sought &= ~(1 << UInt16(member.rawValue))
-        introductions[member.index].removeAll()
-        routedMembers = HostLink(options, interface: sockets.interface).routedMembers
+        senders.noteMove(of: member)
+        paths.follow(routedMembers: HostLink(options, interface: sockets.interface).routedMembers)
     }
     public mutating func follow(members: MemberSet, seats: Int) {
         framing.seats |= MemberSet.first(seats).bits
@@ -57,11 +48,9 @@ extension UDPNetwork {
         guard next != others else { return }
         let added = next & ~others
         others = next
-        probes.follow(others: next, now: now)
-        paths.keepOnly(next)
+        paths.follow(others: next, now: now)
         packetSends?.transport.follow(others: MemberSet(bits: next))
         framing.encryption?.follow(others: next)
-        watchAt = now
         guard added != 0 else { return }
         // Without its own sockets a member is sent to through the shared ones. Without its groups it is heard by unicast, and they are joined again.
         for member in MemberSet(bits: added) {
@@ -82,7 +71,6 @@ extension UDPNetwork {
         guard present != 0 else { return move(member, to: other) }
         framing.addresses.set(present, formerAddress: other, of: member)
         addresses.seek(member, at: present, or: other)
-        sought |= 1 << UInt16(member.rawValue)
     }
 
     /// Whether a list of the members, from an address that this replica does not know, has the sender at that address and this replica at its
@@ -98,36 +86,23 @@ extension UDPNetwork {
         return reader.isComplete && membership.seats[member.index].address == source && isHere
     }
 
-    /// When the paths, the probes or who is heard next need a look.
-    var pathDeadline: UInt64 { min(min(probes.deadline, hearing.deadline), min(paths.deadline, rejoinAt)) }
-
     mutating func watchPaths() {
-        // A replica that is late itself hears everybody late.
-        if hearing.tick(now: now), !isLate {
-            probes.hurry(now: now)
-            if rejoinAt == .max {
-                rejoinWait = Self.rejoinNanoseconds.lowerBound
-                rejoinAt = now + rejoinWait
-            }
-        }
-        if asksPaths, now >= interfaceCheckAt {
-            interfaceCheckAt = now + Self.interfaceCheckNanoseconds
-            if now >= offloadRetryAt {
-                (options.segmentationOffload, offloadRetryAt) = (true, .max)
+        paths.watchHearing(now: now)
+        if paths.takeInterfaceCheck(now: now) {
+            if paths.takeOffloadRetry(now: now) {
+                options.segmentationOffload = true
                 cutForPaths()
             }
-            if sockets.isInterfaceRemade { (rejoinWait, rejoinAt) = (Self.rejoinNanoseconds.lowerBound, now) }
+            if sockets.isInterfaceRemade { paths.rejoinAtOnce(now: now) }
         }
-        if now >= rejoinAt { rejoin() }
-        if now >= paths.deadline { askPaths() }
+        if paths.isRejoinDue(now: now) { rejoin() }
+        if now >= paths.sizes.deadline { askPaths() }
     }
 
     /// What an operator should know next, if anything.
     public mutating func takePathChange(now: UInt64) -> PathChange? {
-        let transport = packets
-        let change = pathReport.take(
-            now: now, unicastMembers: options.unicastOnly ? 0 : probes.unicastMembers, mtuBytes: paths.mtuBytes,
-            narrowest: paths.narrowest, overrun: transport?.slowMembers ?? MemberSet())
+        let overrun = packets?.slowMembers ?? MemberSet()
+        let change = paths.takeChange(now: now, usesMulticast: !options.unicastOnly, overrun: overrun)
         if case .unicast = change { counters.multicastLosses &+= 1 }
         return change
     }
@@ -136,12 +111,12 @@ extension UDPNetwork {
 
     private mutating func askPaths() {
         readInterface()
-        guard let round = paths.begin(now: now) else { return }
+        guard let round = paths.beginRound(now: now) else { return }
         for peer in 0..<Limits.members where others & 1 << UInt16(peer) != 0 {
-            let sizes = paths.questions(to: ReplicaID(peer))
+            let sizes = paths.sizes.questions(to: ReplicaID(peer))
             // A full queue drops the last packets of a burst. If those were the largest, the path would seem narrow.
             for bit in (0..<sizes.bitWidth).reversed() where sizes >> bit & 1 != 0 {
-                ask(PathQuestion(boot: probes.boot, round: round, mtuBytes: paths.size(bit)), peer)
+                ask(PathQuestion(boot: probes.boot, round: round, mtuBytes: paths.sizes.size(bit)), peer)
             }
         }
         cutForPaths()
@@ -159,10 +134,9 @@ extension UDPNetwork {
 
     private mutating func readInterface() {
         guard let interface = presentInterface else { return }
-        ceiling.review(interfaceBytes: Int(interface.mtu_bytes), now: now) { [options] in
+        paths.review(interfaceBytes: Int(interface.mtu_bytes), now: now) { [options] in
             HostLink(options, interface: interface).mtuBytes
         }
-        paths.limit(to: ceiling.bytes, now: now)
     }
     /// The interface with the MTU that it has now, or with the operator's if that is less.
     private var presentInterface: trm_interface? {
@@ -182,31 +156,25 @@ extension UDPNetwork {
         sockets.cut(next, offloads: offloads)
         peerSockets.cut(segmentBytes: Sockets.segmentBytes(next, offloads: offloads))
         framing.plan = next
-        cutAt = now
+        paths.noteCut(now: now)
     }
 
     /// The kernel would not cut a frame: the interface carries less than before (EMSGSIZE, EINVAL), or leaves the cutting to no one (EIO: no
     /// checksum offload, before Linux 6.11; a tunnel).
     mutating func cuttingRefused(error: Int32) {
-        // The local kernel also refuses frames that were in flight when the plan changed.
-        guard cutAt == 0 || now > cutAt + 10_000_000 else { return }
-        guard let interface = presentInterface else { return }
+        guard !paths.expectsRefusals(now: now), let interface = presentInterface else { return }
         let routeBytes = HostLink(options, interface: interface).mtuBytes
         let tooLong = error == EMSGSIZE && plan.fragmentsPerSend == 1 ? mtuBytes : nil
-        guard
-            ceiling.noteRefusal(
-                interfaceBytes: Int(interface.mtu_bytes), routeBytes: routeBytes, tooLong: tooLong, now: now)
-        else { return stopOffloading() }
-        paths.limit(to: ceiling.bytes, now: now)
-        watchAt = min(watchAt, paths.deadline)
-        cutForPaths()
+        let isExplained = paths.noteRefusal(
+            interfaceBytes: Int(interface.mtu_bytes), routeBytes: routeBytes, tooLong: tooLong, now: now)
+        if isExplained { cutForPaths() } else { stopOffloading() }
     }
 
     /// Cuts frames here for a while. While the socket has a segment size the kernel refuses single datagrams, too. It costs speed only.
     public mutating func stopOffloading() {
         guard options.segmentationOffload, plan.fragmentsPerSend > 1 else { return }
         options.segmentationOffload = false
-        offloadRetryAt = now + Self.offloadRetryNanoseconds
+        paths.noteOffloadRefused(now: now)
         counters.segmentationOffloadsRefused &+= 1
         cutForPaths()
     }
@@ -216,13 +184,8 @@ extension UDPNetwork {
     /// Members are heard by unicast only: the interface may have been made anew, or a switch without a querier has forgotten who joined.
     private mutating func rejoin() {
         // A new interface has none of the groups, also not those of members that are silent.
-        let lost = sockets.isInterfaceRemade ? others & options.joinedLanes : hearing.deaf(now: now)
-        guard lost != 0 else {
-            rejoinAt = hearing.silent == 0 ? .max : now + Self.rejoinNanoseconds.upperBound
-            return
-        }
-        if sockets.rejoin(options, lanes: lost) { counters.groupsRejoined &+= 1 }
-        rejoinWait = min(2 * rejoinWait, Self.rejoinNanoseconds.upperBound)
-        rejoinAt = now + rejoinWait
+        let lost = sockets.isInterfaceRemade ? others & options.joinedLanes : paths.unheardByMulticast(now: now)
+        if lost != 0, sockets.rejoin(options, lanes: lost) { counters.groupsRejoined &+= 1 }
+        paths.endRejoin(wasNeeded: lost != 0, now: now)
     }
 }

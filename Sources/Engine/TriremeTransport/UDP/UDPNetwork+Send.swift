@@ -1,5 +1,4 @@
-// The way out: from a call to datagrams in the kernel's hands. Slots are preallocated; what finds none is dropped and
-// counted, as the wire itself might have dropped it.
+// Where batches and probes go: to the group, or to members by name.
 import CTrireme
 import Glibc
 import TriremeCore
@@ -68,57 +67,22 @@ extension UDPNetwork {
     ) {
         let transmission = Transmission(
             batch: batch, payload: payload, token: token, destinations: destinations, isAwaited: isAwaited)
-        // Repair sends others' batches, which may be larger than any of its own.
-        precondition(transmission.frameBytes <= Limits.batchBytesMaximum)
-        guard destinations != 0 else {
-            // A cluster of one, or a peer that is no member.
-            return sent.push(token)
-        }
-        guard transmissions.begin(transmission, framing: framing) else {
-            counters.batchSendsDropped &+= 1
-            return sent.push(token)
-        }
+        outbound.begin(transmission, framing: framing, counters: &counters)
         pump()
     }
 
     /// Hands datagrams to the kernel, oldest batch first, until none waits, the slots are used up or the ring is full.
     mutating func pump() {
-        while let index = transmissions.waiting.first {
-            guard issueOne(index) else { return }
-            if transmissions[index].destinations == 0 { _ = transmissions.waiting.pop() }
+        while let (destination, isNew) = outbound.nextDestination(framing: &framing) {
+            let member: Int? = destination == Transmission.multicastBit ? nil : destination.trailingZeroBitCount
+            let (address, socket) = (isNew ? nextBatchAddress(of: member) : nil, batchSocket(to: member))
+            guard
+                let sent = outbound.sendNext(
+                    to: address, port: batchPort(of: member), through: socket, framing: &framing)
+            else { return }
+            if member == nil, sent.fragments == 0 { openBehind(sent.bytes, slot: sent.slot) }
+            count(bytes: sent.bytes, fragments: sent.fragments, receivers: copies(of: destination))
         }
-    }
-
-    /// Hands one datagram, or one run of fragments, of a transmission to the kernel. False if that is not possible now.
-    private mutating func issueOne(_ index: Int) -> Bool {
-        guard batchSlots.freeCount > 0, prepare(index) else { return false }
-        var transmission = transmissions[index]
-        let bit = transmission.destinations.trailingZeroBitCount
-        let byMulticast = 1 << UInt16(bit) == Transmission.multicastBit
-        let member = byMulticast ? nil : bit
-        if transmission.offset == 0 { transmission.address = nextBatchAddress(of: member) }
-        let port = batchPort(of: member)
-        guard let slot = batchSlots.take(to: transmission.address, port: port, note: index) else { return false }
-        let (bytes, fragments) =
-            if let encrypted = transmission.encrypted {
-                encrypted.cut(offset: &transmission.offset) { batchSlots.append(slot, $0, $1) }
-            } else {
-                framing.cut(
-                    transmission.batch, header: transmissions.header(index), payload: transmission.payload,
-                    offset: &transmission.offset, fragmentHeaders: batchSlots.bytes(slot)
-                ) { batchSlots.append(slot, $0, $1) }
-            }
-        guard submit(batchSlot: slot, to: member, as: .sendBatch) else { return false }
-        if byMulticast, fragments == 0 { openBehind(bytes, slot: slot) }
-        transmission.inFlight += 1
-        let destination = transmission.destinations & (0 &- transmission.destinations)
-        count(bytes: bytes, fragments: fragments, receivers: copies(of: destination))
-        if transmission.isAtEnd {
-            transmission.destinations &= transmission.destinations - 1
-            transmission.offset = 0
-        }
-        transmissions[index] = transmission
-        return true
     }
 
     /// `nil` stands for this replica's multicast group.
@@ -127,15 +91,9 @@ extension UDPNetwork {
     }
     func batchPort(of member: Int?) -> UInt16 { member.map { options.port + 2 + UInt16($0) } ?? options.port }
 
-    /// Releases the slot if the ring is full.
-    mutating func submit(batchSlot slot: Int, to member: Int?, as kind: TransportToken.Kind) -> Bool {
-        let own = member.flatMap { peerSockets.fileForBatches(to: $0, now: now) }
-        let (file, flags) =
-            own.map { ($0, PeerSockets.flags) } ?? (options.firstFile + UInt32(Sockets.Role.transmit.rawValue), 0)
-        let token = TransportToken.make(kind, slot, file: file)
-        guard trm_ring_sendmsg(ring, file, batchSlots.header(slot), flags, token) != 0 else { return true }
-        batchSlots.release(slot)
-        return false
+    mutating func batchSocket(to member: Int?) -> SendingSocket {
+        if let member, let file = peerSockets.fileForBatches(to: member, now: now) { return (file, PeerSockets.flags) }
+        return (options.firstFile + UInt32(Sockets.Role.transmit.rawValue), 0)
     }
 
     mutating func count(bytes: Int, fragments: Int, receivers: UInt64) {
@@ -145,37 +103,6 @@ extension UDPNetwork {
         counters.batchDatagramsSent &+= UInt64(max(fragments, 1))
         counters.fragmentsSent &+= UInt64(fragments)
         counters.batchBytesSent &+= UInt64(bytes)
-    }
-
-    /// Encrypts a frame before its first send. False if that has to wait for a completion.
-    private mutating func prepare(_ index: Int) -> Bool {
-        var transmission = transmissions[index]
-        defer { transmissions[index] = transmission }
-        if let encrypted = transmission.encrypted, encrypted.plan != plan {
-            // The socket cuts elsewhere now, so the frame begins again.
-            guard transmission.inFlight == 0 else { return false }
-            encryptedCopies.release(encrypted)
-            (transmission.encrypted, transmission.offset) = (nil, 0)
-        }
-        guard transmission.encrypted == nil, transmission.offset == 0, framing.encrypts else { return true }
-        guard let buffer = encryptedCopies.take() else { return false }
-        transmission.encrypted = framing.encrypt(
-            transmission.batch, header: transmissions.header(index), payload: transmission.payload,
-            for: transmission.receivers, into: buffer)
-        return true
-    }
-
-    /// Returns whether somebody waits for the end of this transmission.
-    mutating func finishSend(slot: Int) -> Bool {
-        let index = batchSlots.note(slot)
-        batchSlots.release(slot)
-        var transmission = transmissions[index]
-        transmission.inFlight -= 1
-        transmissions[index] = transmission
-        guard transmission.inFlight == 0, transmission.destinations == 0 else { return false }
-        if let encrypted = transmission.encrypted { encryptedCopies.release(encrypted) }
-        sent.push(transmissions.end(index))
-        return transmission.isAwaited
     }
 
     /// A send that failed (EPERM of a firewall, ENETUNREACH, ENOBUFS …) is a lost datagram.
@@ -195,7 +122,7 @@ extension UDPNetwork {
 
     mutating func sendProbes() {
         guard probes.deadline <= now else { return }
-        if let (boot, number) = probes.probeDue(now: now) {
+        if let (boot, number) = paths.takeProbe(now: now) {
             let me = options.origin.me.index
             if options.hasMulticast {
                 sendProbe(
@@ -210,7 +137,7 @@ extension UDPNetwork {
             }
             if options.hasMulticast { announceName(boot: boot) }
         }
-        while case (let peer, var reply)? = probes.replyDue(now: now, isLate: isLate) {
+        while case (let peer, var reply)? = paths.takeReply(now: now) {
             // A group that this replica has left is not a fault of the network.
             if sockets.leftLanes.contains(peer) {
                 reply.heard[Int(ProbeWay.dataMulticast.rawValue)] = reply.heard[Int(ProbeWay.controlMulticast.rawValue)]
@@ -226,7 +153,7 @@ extension UDPNetwork {
     private func probe(_ boot: UInt64, _ number: UInt64, _ way: ProbeWay) -> Probe {
         Probe(
             boot: boot, number: number, way: way, answersPaths: true, readsSeveral: true, readsBehindBatches: true,
-            deafTo: hearing.deaf(now: now)
+            deafTo: paths.unheardByMulticast(now: now)
         )
     }
 

@@ -10,6 +10,8 @@ public struct UnicastAddresses: Sendable {
     private var moving: UInt16 = 0
     /// Those of them that were not heard since this replica started.
     private var unheard: UInt16 = 0
+    /// Those of them that are tried at a second address. The first one from which they are heard stays.
+    private var sought: UInt16 = 0
 
     public init(_ members: MemberAddresses) {
         for index in 0..<Limits.members {
@@ -27,6 +29,7 @@ public struct UnicastAddresses: Sendable {
         addresses[member.index] = address
         moving &= ~(1 << UInt16(member.rawValue))
         unheard &= moving
+        sought &= moving
     }
 
     /// The member may be at either address.
@@ -34,7 +37,9 @@ public struct UnicastAddresses: Sendable {
         (addresses[member.index], alternatives[member.index]) = (address, other)
         moving |= 1 << UInt16(member.rawValue)
         unheard |= 1 << UInt16(member.rawValue)
+        sought |= 1 << UInt16(member.rawValue)
     }
+    func isSought(_ member: ReplicaID) -> Bool { sought & 1 << UInt16(member.rawValue) != 0 }
 
     /// The address for the next datagram to a member, or for all fragments of the next batch.
     public mutating func next(for member: Int) -> IPAddress {
