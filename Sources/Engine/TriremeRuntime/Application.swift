@@ -1,11 +1,9 @@
-// The two neighbours of an engine: the state machine above it and the source of own commands.
+// The state machine above an engine, and what it reports.
 import TriremeCore
 import TriremeStateMachine
 
-/// The state machine as the engine sees it: one call per batch.
+/// The state machine as the engine sees it: one call per batch. No requirement has a default, so a type cannot forget one.
 public protocol Application: AnyObject {
-    /// Executes a batch's commands in order. For an own batch the clients are answered.
-    func apply(_ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool)
     /// From here on batches are executed, and snapshots written and restored, as this version of the state machine does it.
     func use(version: UInt16)
     /// From here on timers fire, and snapshots are laid out, as this cluster version says.
@@ -37,9 +35,7 @@ public protocol Application: AnyObject {
     /// The longest that execution has waited for one of these calls, in nanoseconds; 0 where nobody measures.
     var longestSnapshotPause: UInt64 { get }
 
-    /// Begins to replace the state by a snapshot, perhaps another replica's.
-    func beginRestore() throws
-    /// The same with the snapshot's slot, which the feeds need. The engine calls this one.
+    /// Begins to replace the state by a snapshot of this slot, perhaps another replica's.
     func beginRestore(slot: UInt64) throws
     /// The next bytes of it, in order; the state is whole after the last.
     func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws
@@ -85,7 +81,7 @@ public protocol Application: AnyObject {
 
     // MARK: Execution by other threads
 
-    /// Executes the next batch, or hands it to other threads: then the answer is false, and the payload stays as it is until
+    /// Executes the next batch, and answers the clients of an own one. Or hands it to other threads: then the answer is false, and the payload stays as it is until
     /// ``takeExecuted()`` has counted the batch.
     func execute(_ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool)
         -> Bool
@@ -179,173 +175,4 @@ public struct EnvelopeCounts: Sendable, Equatable {
     public var commandsExpired: UInt64 = 0
     public var largeCommands: UInt64 = 0
     public init() {}
-}
-
-extension Application {
-    public func use(version: UInt16) {}
-    public func use(level: UInt8) {}
-    public func use(history: ClusterHistory) {}
-    public var schemaKeeper: (any SchemaKeeper)? { nil }
-    public var feedKeeper: (any FeedKeeper)? { nil }
-    public var snapshotFiles: SnapshotFiles? { nil }
-    public func isRestoringBeside(waits: Bool) throws -> Bool { false }
-    public func beginWithoutSnapshot() throws {}
-    public var failure: Sentence? { nil }
-    public var snapshotEntryBytes: (next: UInt64, former: UInt64) { (0, 0) }
-    public func omitEntriesFromSnapshot() {}
-    public func snapshotBecameDurable() {}
-    public func beginRestore(slot: UInt64) throws { try beginRestore() }
-    public func skipLost(in slot: UInt64, lane: ReplicaID) {}
-    public func tell(_ trust: StateTrust) {}
-    public func digestNow() -> TimedDigest { TimedDigest(stateDigest) }
-    public func executionTurnEnded() {}
-    public var hasSubscribers: Bool { false }
-    public var nextTurnAt: UInt64 { .max }
-    public func executeEmpty(_ batch: BatchDescriptor, slot: UInt64, timestamp: UInt64) -> Bool { true }
-    public var nextTimer: UInt64 { .max }
-    public var longestSnapshotPause: UInt64 { 0 }
-    public var estimatedStateBytes: UInt64 { 0 }
-    public func execute(
-        _ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool
-    ) -> Bool {
-        apply(batch, payload: payload, slot: slot, timestamp: timestamp, isOwn: isOwn)
-        return true
-    }
-    public var execution: ExecutionReport { ExecutionReport() }
-    public var hasRoom: Bool { true }
-    public var isFiring: Bool { false }
-    public var timerPortions: UInt64 { 0 }
-    public var hasRoomForReads: Bool { true }
-    public func placeOfRead(within slot: UInt64) -> OrderPosition { .end(of: slot) }
-    public func answer(_ reads: ReadBatch, to sink: any AnswerSink) {
-        preconditionFailure("a gateway has reads, and the application answers none")
-    }
-    public func takeExecuted() -> Int { 0 }
-    public var hasExecuted: Bool { false }
-    public var awaitsSnapshot: Bool { false }
-    public var sessionDigest: UInt64 { 0 }
-    public func beginDigest() -> TimedDigest? { TimedDigest(stateDigest) }
-    public func takeDigest() -> TimedDigest? { nil }
-    public var isDigesting: Bool { false }
-    public func restoredDigest() -> UInt64? { stateDigest }
-    public func reviewExecution(now: UInt64) -> String? { nil }
-    public func end() {}
-}
-
-/// An own batch to be sealed: a buffer of class `own` whose payload is filled and which is held as `filling`.
-public struct Submission {
-    public var buffer: UInt32
-    public var payloadBytes: Int
-    public var count: Int
-    /// Bytes of each command, or 0 when each carries its own length.
-    public var stride: Int
-    public var form: BatchForm
-    var hasLocalDeadlines = false
-    /// Its replies wait until more members hold it than a quorum.
-    package var awaitsCopies: Bool = false
-    var isOfAgent: Bool = false
-    /// Of the payload before it was compressed; `nil`: it is not.
-    package var originalBytes: Int?
-    var isEmpty: Bool { count == 0 && (form == .plain || form == .note) }
-    public init(buffer: UInt32, payloadBytes: Int, count: Int, stride: Int, form: BatchForm = .plain) {
-        self.form = form
-        self.buffer = buffer
-        self.payloadBytes = payloadBytes
-        self.count = count
-        self.stride = stride
-    }
-}
-
-/// Where own commands come from. Called on the reactor's thread.
-public protocol Gateway: AnyObject {
-    /// The next own batch: a full one, or with `mustSeal` a partial one too; nil when there is none. Takes its buffer from `pool`.
-    func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission?
-    /// Whether a poll would find nothing. If so, this has done all else that a poll does.
-    func isEmpty(now: UInt64) -> Bool
-    /// Since when a partial batch has been waiting (nanoseconds), if one is.
-    var pendingSince: UInt64? { get }
-    /// Whether something has come that no poll has seen: asked before the reactor sleeps.
-    var hasWork: Bool { get }
-    /// Whether a client has made room for replies that wait: asked before the reactor sleeps.
-    var hasRepliesToMove: Bool { get }
-    /// Whether a client has a command whose outcome is not in its ring yet.
-    var hasWaitingClients: Bool { get }
-    /// Requests that were refused because they would have waited too long.
-    var refusedByOverload: UInt64 { get }
-    /// Clients whose replies have come are woken, once each. It is called at the end of each turn, and earlier for a reply that should not wait.
-    func turnEnded()
-    /// The log takes no commands, since the disk has no room for the snapshot that would free it: clients hear so, and what waits to be
-    /// sealed is refused. Told at every turn while it lasts, and once when it is over.
-    func tell(diskIsFull: Bool)
-    /// Commands cannot be executed, since something that comes before them is lost: clients hear so, what was submitted gets an outcome,
-    /// and nothing more is taken. Told at every turn while it lasts, and once when it is over.
-    func tell(isStoppedByDamage: Bool)
-    /// Nothing of this replica's clients is decided: they hear so, what was sealed gets an outcome, which stays unknown, and nothing more is
-    /// taken. Told at every turn while it lasts, and with nil once when it is over.
-    func tell(standstill: Standstill?)
-    /// Told at every turn, before the first poll.
-    func tell(_ time: AgreedTime, now: UInt64)
-    /// When the gateway wants to be polled again although nothing else happens; `UInt64.max` for never. Asked once a turn.
-    func nextDue(now: UInt64) -> UInt64
-
-    /// Own batches that were executed and whose replies wait until more members hold them (PROTOCOL §5).
-    var batchesAwaitingCopies: Int { get }
-    /// Whether clients put commands in from threads of their own; it never changes. Another turn costs less than being woken up by them.
-    var isFedByThreads: Bool { get }
-    /// While any wait, at the end of every turn: how far the own lane lies on how many members.
-    func copied(_ reach: CopyReach)
-    /// The engine has sealed a batch without commands. It takes a sequence of the own lane, and is never reported as executed.
-    func sealedEmptyBatch()
-
-    /// Its clients' reads; `nil` where none ever reads. Asked once.
-    var readQueues: ReadQueues? { get }
-    /// The clients that run on the reactor's thread. Asked once.
-    var agents: Agents { get }
-    /// How many commands of this queue's client were refused, or are in the own batches up to `sequence`.
-    func commands(of queue: ReadQueue, through sequence: UInt64) -> UInt64
-    /// Whether an own batch that is not executed yet is of this queue's client.
-    func hasCommands(of queue: ReadQueue, in sequence: UInt64) -> Bool
-    /// Whether this queue's client has room for more answers.
-    func takesAnswers(_ queue: ReadQueue) -> Bool
-    /// The reads with these numbers have seen the state at this place. `replies` are as for ``ReplySink/executed(count:replies:at:)``.
-    func answer(_ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, at place: OrderPosition)
-    func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal)
-}
-
-extension Gateway {
-    public var batchesAwaitingCopies: Int { 0 }
-    public var isFedByThreads: Bool { false }
-    public func isEmpty(now: UInt64) -> Bool { false }
-    public var hasRepliesToMove: Bool { false }
-    public var hasWaitingClients: Bool { false }
-    public var refusedByOverload: UInt64 { 0 }
-    public func copied(_ reach: CopyReach) {}
-    public func tell(diskIsFull: Bool) {}
-    public func tell(isStoppedByDamage: Bool) {}
-    public func tell(standstill: Standstill?) {}
-    public func tell(_ time: AgreedTime, now: UInt64) {}
-    public func sealedEmptyBatch() {}
-    public var readQueues: ReadQueues? { nil }
-    public var agents: Agents { Agents() }
-    public func commands(of queue: ReadQueue, through sequence: UInt64) -> UInt64 { .max }
-    public func hasCommands(of queue: ReadQueue, in sequence: UInt64) -> Bool { true }
-    public func takesAnswers(_ queue: ReadQueue) -> Bool { true }
-    public func answer(
-        _ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, at place: OrderPosition
-    ) {}
-    public func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal) {}
-}
-
-/// Where the replies to own commands go. Called on the thread that executes.
-public protocol ReplySink: AnyObject {
-    /// Whether replies shall be collected at all.
-    var wantsReplies: Bool { get }
-    /// The next own batch, in the order of sealing, was executed: `count` replies, each a u32 length and bytes padded to
-    /// four, or a ``ReplyFault``. Without ``wantsReplies`` the bytes are empty. An enveloped batch may have ``ComposedReplies``.
-    ///
-    /// - Parameter place: that of its first command.
-    func executed(count: Int, replies: UnsafeRawBufferPointer, at place: OrderPosition)
-    /// The next `batches` own batches, in the order of sealing, were decided and executed by others; their replies are not to be
-    /// had here, so that to their clients the outcome is unknown.
-    func skipped(batches: Int)
 }

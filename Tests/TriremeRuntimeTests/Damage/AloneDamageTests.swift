@@ -7,7 +7,7 @@ import TriremeStorage
 
 @Suite struct AloneDamageTests {
     /// The only client: what it submits, what is executed, and whether it hears that nothing more is.
-    private final class Service: Application, Gateway {
+    private final class Service: Nothing {
         var toSeal = 0
         private(set) var answered = 0
         /// First bytes of the batches that were executed: their numbers.
@@ -16,11 +16,13 @@ import TriremeStorage
         private var number: UInt8
         init(after number: UInt8 = 0) { self.number = number }
 
-        func apply(_ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool) {
+        override func apply(
+            _ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool
+        ) {
             executed.append(payload.load(as: UInt8.self))
             if isOwn { answered += 1 }
         }
-        func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? {
+        override func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? {
             guard toSeal > 0, let buffer = pool.take(.own) else { return nil }
             toSeal -= 1
             number += 1
@@ -29,27 +31,20 @@ import TriremeStorage
                 .initializeMemory(as: UInt8.self, repeating: number)
             return Submission(buffer: buffer, payloadBytes: 600, count: 1, stride: 600)
         }
-        func tell(isStoppedByDamage: Bool) { isStopped = isStoppedByDamage }
-        func tell(diskIsFull: Bool) {}
-        var pendingSince: UInt64? { nil }
-        var hasWork: Bool { false }
-        func turnEnded() {}
-        func nextDue(now: UInt64) -> UInt64 { .max }
+        override func tell(isStoppedByDamage: Bool) { isStopped = isStoppedByDamage }
 
         // The state is the list of numbers.
-        var stateDigest: UInt64 { executed.reduce(0) { $0 &* 31 &+ UInt64($1) } }
-        func beginSnapshot() throws {}
-        func continueSnapshot(into memory: UnsafeMutableRawBufferPointer) throws -> (bytes: Int, isFinished: Bool) {
+        override var stateDigest: UInt64 { executed.reduce(0) { $0 &* 31 &+ UInt64($1) } }
+        override func continueSnapshot(into memory: UnsafeMutableRawBufferPointer) throws -> (
+            bytes: Int, isFinished: Bool
+        ) {
             memory.copyBytes(from: executed)
             return (executed.count, true)
         }
-        func endSnapshot() {}
-        var snapshotBacklogBytes: Int { 0 }
-        func beginRestore() throws { executed = [] }
-        func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws { executed += piece }
-        func skipOwn(batches count: Int) {}
+        override func beginRestore(slot: UInt64) throws { executed = [] }
+        override func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws { executed += piece }
         private(set) var lostSlots: [UInt64] = []
-        func skipLost(in slot: UInt64, lane: ReplicaID) { lostSlots.append(slot) }
+        override func skipLost(in slot: UInt64, lane: ReplicaID) { lostSlots.append(slot) }
     }
 
     /// One life of the replica.

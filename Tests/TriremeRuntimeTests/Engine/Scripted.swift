@@ -45,29 +45,24 @@ struct ScriptedNetwork: Network, ~Copyable {
         return script.arrivals.removeFirst()(&script.empty)
     }
 }
-class Nothing: Application, Gateway {
+class Nothing: NoState, Gateway {
     func apply(_ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool) {}
-    func execute(_ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool)
+    override func execute(
+        _ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool
+    )
         -> Bool
     {
         apply(batch, payload: payload, slot: slot, timestamp: timestamp, isOwn: isOwn)
         return true
     }
-    var hasRoom: Bool { true }
-    func takeExecuted() -> Int { 0 }
-    var stateDigest: UInt64 { 0 }
-    func use(version: UInt16) {}
-    func beginSnapshot() throws {}
-    func continueSnapshot(into memory: UnsafeMutableRawBufferPointer) throws -> (bytes: Int, isFinished: Bool) {
+    override func beginSnapshot() throws {}
+    override func continueSnapshot(into memory: UnsafeMutableRawBufferPointer) throws -> (bytes: Int, isFinished: Bool)
+    {
         UnsafeMutableRawBufferPointer(rebasing: memory[..<100]).initializeMemory(as: UInt8.self, repeating: 1)
         return (100, true)
     }
-    func endSnapshot() {}
-    var snapshotBacklogBytes: Int { 0 }
-    func beginRestore() throws {}
-    func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws {}
-    func skipOwn(batches count: Int) {}
-    func skipLost(in slot: UInt64, lane: ReplicaID) {}
+    override func answer(_ reads: ReadBatch, to sink: any AnswerSink) {}
+
     func poll(now: UInt64, mustSeal: Bool, pool: BufferPool) -> Submission? { nil }
     var pendingSince: UInt64? { nil }
     var hasWork: Bool { false }
@@ -75,16 +70,13 @@ class Nothing: Application, Gateway {
     func turnEnded() {}
     func nextDue(now: UInt64) -> UInt64 { .max }
     func tell(diskIsFull: Bool) {}
+    func tell(isStoppedByDamage: Bool) {}
     func tell(standstill: Standstill?) {}
     var readQueues: ReadQueues? { nil }
     func takesAnswers(_ queue: ReadQueue) -> Bool { true }
     func refuse(_ queue: ReadQueue, _ numbers: Range<UInt64>, _ refusal: CommandOutcome.Refusal) {}
-    func answer(_ reads: ReadBatch, to sink: any AnswerSink) {}
     func answer(_ queue: ReadQueue, _ numbers: Range<UInt64>, replies: UnsafeRawBufferPointer, at place: OrderPosition)
     {}
-    var snapshotEntryBytes: (next: UInt64, former: UInt64) { (0, 0) }
-    func omitEntriesFromSnapshot() {}
-    func snapshotBecameDurable() {}
 }
 /// A state of so many sevens, which takes some turns.
 final class Sevens: Nothing {

@@ -47,6 +47,8 @@ package struct BatchRepair {
     /// The lanes whose ``asks`` are running.
     private var asking = MemberSet()
     private var share: LinkShare
+    private var tail: TailProbe = TailProbe()
+    private(set) var slowLinks: SlowLinkWatch = SlowLinkWatch()
     /// The member from which each lane's last batch came in order.
     private var suppliers: InlineArray<16, ReplicaID?> = InlineArray(repeating: nil)
     /// When each lane's last lone batch came. Those have no receipts, so only a request repairs one.
@@ -411,5 +413,17 @@ package struct BatchRepair {
         tally.counters.repairsSent += 1
         tally.counters.repairedBytes += UInt64(batch.payloadBytes)
         network.send(batch, payload: pool.payload(buffer), to: member, token: SendToken.buffer(buffer).word)
+    }
+
+    // MARK: Losses that no gap shows
+
+    /// Once in a turn. See ``TailProbe``.
+    mutating func isDecisionOverdue(isWaiting: Bool, commitIndex: UInt64, now: UInt64) -> Bool {
+        tail.review(isWaiting: isWaiting, commitIndex: commitIndex, now: now)
+    }
+    var probeDueAt: UInt64 { tail.dueAt }
+    /// Once in a round. See ``SlowLinkWatch``.
+    mutating func reviewLinks(_ packets: PacketTransport, core: inout ReplicaCore, now: UInt64) {
+        slowLinks.review(packets, core: &core, now: now)
     }
 }

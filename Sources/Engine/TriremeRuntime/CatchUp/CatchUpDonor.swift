@@ -110,7 +110,7 @@ struct CatchUpDonor {
     ///
     /// - Parameter keptFrom: where the log's records after the newest snapshot begin.
     mutating func turn<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
-        now: UInt64, keptFrom: UInt64, snapshots: inout SnapshotTaker, brake: inout WriteBrake,
+        now: UInt64, snapshots: inout Snapshots, gate: inout SealGate,
         core: inout ReplicaCore, batches: inout BatchCache,
         log: inout Log<Device>, network: inout Wire, tally: inout Tally
     ) {
@@ -138,11 +138,12 @@ struct CatchUpDonor {
                 && recipient.pull.slot + 1 >= core.learner.oldestEntry
             if needsLog, !recipient.pull.isLast {
                 pace(
-                    member, now: now, keptFrom: keptFrom, snapshots, &brake, core, &batches, log, &network,
+                    member, now: now, keptFrom: snapshots.retention.keptFrom, snapshots.taker, &gate, core, &batches,
+                    log, &network,
                     tally.counters)
             } else {
                 recipient.endAttempt(trials[member.index], now: now)
-                if recipient.isAwaited { announce(gap: 0, for: member, recipient, now, &brake, core, &network) }
+                if recipient.isAwaited { announce(gap: 0, for: member, recipient, now, &gate, core, &network) }
             }
             if needsLog, recipient.isPromising(trials[member.index], now: now), recipient.pull.slot < heldSlot {
                 (heldSlot, held) = (recipient.pull.slot, recipient)
@@ -162,7 +163,7 @@ struct CatchUpDonor {
     /// Measures the member once a period, and tells the origins how far to slow down for it.
     private mutating func pace<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
         _ member: ReplicaID, now: UInt64, keptFrom: UInt64, _ snapshots: borrowing SnapshotTaker,
-        _ brake: inout WriteBrake, _ core: borrowing ReplicaCore, _ batches: inout BatchCache,
+        _ gate: inout SealGate, _ core: borrowing ReplicaCore, _ batches: inout BatchCache,
         _ log: borrowing Log<Device>, _ network: inout Wire, _ counters: borrowing EngineCounters
     ) {
         let recipient = recipients[member.index]!
@@ -171,7 +172,7 @@ struct CatchUpDonor {
         var pacer = recipient.pacer ?? CatchUpPacer(work: work, doneBytes: pull.doneBytes, now: now)
         defer { recipient.pacer = pacer }
         guard pacer.isDue(now: now) else { return }
-        pacer.measure(work, doneBytes: pull.doneBytes, isSlowed: !brake.awaited.isEmpty, now: now)
+        pacer.measure(work, doneBytes: pull.doneBytes, isSlowed: !gate.brake.awaited.isEmpty, now: now)
         let room = room(above: pull, keptFrom: keptFrom, snapshots, core, &batches, log)
         let isResting = relapses[member.index].isResting(now: now)
         let gap =
@@ -187,17 +188,17 @@ struct CatchUpDonor {
         }
         let origins = countOrigins(core, now)
         guard pacer.isPressed && !isResting || recipient.isAwaited else { return }
-        announce(gap: gap * origins, for: member, recipient, now, &brake, core, &network)
+        announce(gap: gap * origins, for: member, recipient, now, &gate, core, &network)
     }
 
     /// A gap of 0 ends the last pace at once. If it gets lost, that pace expires a little later.
     private func announce<Wire: Network & ~Copyable>(
-        gap: UInt64, for member: ReplicaID, _ recipient: Recipient, _ now: UInt64, _ brake: inout WriteBrake,
+        gap: UInt64, for member: ReplicaID, _ recipient: Recipient, _ now: UInt64, _ gate: inout SealGate,
         _ core: borrowing ReplicaCore, _ network: inout Wire
     ) {
         let pace = CatchUpPace(member: member, gapNanoseconds: gap)
         recipient.isAwaited = gap > 0
-        brake.take(pace, now: now)
+        gate.take(pace, now: now)
         for other in core.membership.others { network.send(.catchUpPace, to: other) { pace.encode(into: &$0) } }
     }
 

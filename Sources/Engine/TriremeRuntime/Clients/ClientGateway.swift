@@ -74,7 +74,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
     ///   - windowBatches: own batches under way at most.
     ///   - retainedBuffers: own buffers that the engine may keep after their batches are executed.
     ///   - wake: wakes a sleeping reactor; cheap when it is awake.
-    ///   - clock: the engine's time, for ``answerTimes``; `nil`: the monotonic clock.
+    ///   - clock: the engine's time, for any thread; `nil`: the monotonic clock.
     public init(
         pool: BufferPool, windowBatches: Int, retainedBuffers: Int = 0, wake: @escaping @Sendable () -> Void,
         clock: (() -> UInt64)? = nil
@@ -120,7 +120,7 @@ public final class ClientGateway: Gateway, ReplySink, @unchecked Sendable {
             pool: pool, capacity: capacity, copies: copies, addsQuorum: addsQuorum, replyBytes: replyBytes,
             reads: ReadQueue(windowBatches: spare, precedes: readsPrecede, isRemote: isRemote),
             // A reply that waits for copies says nothing about the load.
-            flightNanoseconds: copies == 0 ? overload.flightNanoseconds : 0, wake: wake,
+            flightNanoseconds: copies == 0 ? overload.flightNanoseconds : 0, clock: clock, wake: wake,
             subscribed: wantsBuffers ? [.outcome, .buffer] : .outcome, onReplies: onReplies)
         var pointer = UInt64(UInt(bitPattern: Unmanaged.passRetained(port).toOpaque()))
         let isPushed = trm_mpsc_try_push(arrivals, &pointer)

@@ -22,6 +22,8 @@ public final class ClientPort: @unchecked Sendable {
     package let reads: ReadQueue
     /// The target of its client's `FlightLimit`s; 0 for none.
     let flightNanoseconds: UInt64
+    /// The gateway's. Both threads read it.
+    let clock: () -> UInt64
     let commandTimer: FlightTimer
     let readTimer: FlightTimer
     /// Most bytes of a command without an envelope that one batch holds.
@@ -78,8 +80,7 @@ public final class ClientPort: @unchecked Sendable {
 
     init(
         pool: BufferPool, capacity: Int, copies: Int = 0, addsQuorum: Bool = false, replyBytes: Int, reads: ReadQueue,
-        flightNanoseconds: UInt64,
-        wake: @escaping @Sendable () -> Void,
+        flightNanoseconds: UInt64, clock: @escaping () -> UInt64, wake: @escaping @Sendable () -> Void,
         subscribed: News, onReplies: (@Sendable () -> Void)?
     ) {
         self.pool = pool
@@ -87,7 +88,7 @@ public final class ClientPort: @unchecked Sendable {
         self.copies = copies
         self.addsQuorum = addsQuorum
         self.reads = reads
-        self.flightNanoseconds = flightNanoseconds
+        (self.flightNanoseconds, self.clock) = (flightNanoseconds, clock)
         batchedBytes = pool.payloadBytes - 8
         self.wake = wake
         self.onReplies = onReplies

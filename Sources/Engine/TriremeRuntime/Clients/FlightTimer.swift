@@ -20,27 +20,27 @@ struct FlightTimer {
     /// may have submitted those much later, and that must not set a limit.
     ///
     /// - Parameter nextNumber: `nil` for a client that takes its outcomes at once.
-    @inline(never) func begin(_ limit: inout FlightLimit, inFlight: Int, nextNumber: UInt64?) {
-        limit.begin(inFlight: inFlight, now: trm_monotonic_nanoseconds())
+    @inline(never) func begin(_ limit: inout FlightLimit, inFlight: Int, nextNumber: UInt64?, clock: () -> UInt64) {
+        limit.begin(inFlight: inFlight, now: clock())
         trm_store_relaxed_u64(words, limit.count == .max ? nextNumber ?? .max : .max)
     }
 
-    func note(outcomes: Int, tookAll: Bool, in limit: inout FlightLimit, inFlight: Int) {
+    func note(outcomes: Int, tookAll: Bool, in limit: inout FlightLimit, inFlight: Int, clock: () -> UInt64) {
         guard limit.isTiming else { return }
         limit.note(outcomes: outcomes, at: tookAll ? trm_load_relaxed_u64(words + 1) : nil)
-        if !limit.isTiming { endRound(of: &limit, inFlight: inFlight) }
+        if !limit.isTiming { endRound(of: &limit, inFlight: inFlight, clock: clock) }
     }
 
     /// The client has taken reads that were refused because the state machine is stuck. That can happen when a client sends more reads
     /// than the state machine answers within `refuseAfterMilliseconds`.
-    @inline(never) func noteStuck(in limit: inout FlightLimit, inFlight: Int) {
-        limit.noteStuck(now: trm_monotonic_nanoseconds())
-        endRound(of: &limit, inFlight: inFlight)
+    @inline(never) func noteStuck(in limit: inout FlightLimit, inFlight: Int, clock: () -> UInt64) {
+        limit.noteStuck(now: clock())
+        endRound(of: &limit, inFlight: inFlight, clock: clock)
     }
 
-    private func endRound(of limit: inout FlightLimit, inFlight: Int) {
+    private func endRound(of limit: inout FlightLimit, inFlight: Int, clock: () -> UInt64) {
         trm_store_relaxed_u64(words, 0)
         // Beyond the limit, no submission begins the next round.
-        if inFlight >= limit.count { begin(&limit, inFlight: inFlight, nextNumber: nil) }
+        if inFlight >= limit.count { begin(&limit, inFlight: inFlight, nextNumber: nil, clock: clock) }
     }
 }

@@ -55,7 +55,8 @@ public struct PortClient {
     @inline(__always) private mutating func noteSubmitted(_ tag: UInt64, count: Int) {
         tags.append(tag, count: count)
         guard tags.count >= commandLimit.beginsAt else { return }
-        port.commandTimer.begin(&commandLimit, inFlight: tags.count, nextNumber: mayPollLate ? tags.nextNumber : nil)
+        port.commandTimer.begin(
+            &commandLimit, inFlight: tags.count, nextNumber: mayPollLate ? tags.nextNumber : nil, clock: port.clock)
     }
 
     /// Copies a command. One that no batch holds travels in pieces. Returns why it was not taken; else its tag comes back with its outcome.
@@ -182,7 +183,8 @@ public struct PortClient {
         readTags.append(tag, count: 1)
         if readTags.count >= readLimit.beginsAt {
             port.readTimer.begin(
-                &readLimit, inFlight: readTags.count, nextNumber: mayPollLate ? readTags.nextNumber : nil)
+                &readLimit, inFlight: readTags.count, nextNumber: mayPollLate ? readTags.nextNumber : nil,
+                clock: port.clock)
         }
         if maySleep { port.wakeOnce() }
         return nil
@@ -269,11 +271,13 @@ public struct PortClient {
         guard commandLimit.isTiming || readLimit.isTiming || reader.tookStuckReads else { return count }
         let (commands, tookAll): (Int, Bool) = (commandsBefore - tags.count, !port.hasReplies)
         port.commandTimer.note(
-            outcomes: commands, tookAll: tookAll, in: &commandLimit, inFlight: tags.count)
+            outcomes: commands, tookAll: tookAll, in: &commandLimit, inFlight: tags.count, clock: port.clock)
         if reader.tookStuckReads {
-            port.readTimer.noteStuck(in: &readLimit, inFlight: readTags.count)
+            port.readTimer.noteStuck(in: &readLimit, inFlight: readTags.count, clock: port.clock)
         } else {
-            port.readTimer.note(outcomes: count - commands, tookAll: tookAll, in: &readLimit, inFlight: readTags.count)
+            port.readTimer.note(
+                outcomes: count - commands, tookAll: tookAll, in: &readLimit, inFlight: readTags.count,
+                clock: port.clock)
         }
         return count
     }

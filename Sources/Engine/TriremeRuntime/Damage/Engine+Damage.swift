@@ -1,89 +1,54 @@
-// Connects the engine to ``DamageRepair``: what the start, a read or the scrubber finds on the disk goes to the part that repairs it (PROTOCOL §9).
+// Connects the engine to ``DiskRepair``: what execution, the clients and the core learn of damage (PROTOCOL §9).
 import TriremeCore
 import TriremeStorage
 import TriremeTransport
 
 extension Engine where Device: ~Copyable, Wire: ~Copyable {
-    /// A batch's record at a stream offset was read again, and is not what was written.
-    mutating func foundDamaged(_ batch: BatchDescriptor, at offset: UInt64) {
-        rounds.isWanted = true
-        damage.found(batch, at: offset, store: batches.store, core: &core, tally: &tally)
-    }
+    public var loss: Loss { disk.loss }
+    /// The operator's word that this replica may take part again although its disk has forgotten something twice.
+    public mutating func allowReadmission() { disk.readmission.allow() }
 
-    /// The scrubber found something.
-    mutating func found(_ finding: DiskScrubber.Finding?) {
-        switch finding {
-        case .snapshot(let file): foundDamaged(file)
-        case .batch(let batch, let offset):
-            // Another copy, or none, may be what is needed.
-            if let cell = batches.store.cell(batch.lane, batch.generation, batch.sequence),
-                cell.pointee.offset == offset,
-                !cell.pointee.isDamaged
-            {
-                foundDamaged(batch, at: offset)
-            }
-        case .segment(let end):
-            guard retention.noteDamage(before: end) else { return }
-            snapshots.wantForDamage()
-            tally.counters.damagedSegments += 1
-            note(
-                "log: segment file \(log.geometry.file(end - 1)) is damaged; what is still needed of it is appended again, and its place "
-                    + "is written again. A disk that loses data should be replaced. \(Advice.beforeEmptying)")
-        case nil: break
+    /// Before anything is sealed.
+    mutating func considerLoss() {
+        let isAlone: Bool = core.membership.isAlone
+        guard disk.loss.isStopped || disk.damage.count > 0 || isAlone || rounds.isByClock else { return }
+        while isAlone, log.device.isDurable, settings.core.skipsLost,
+            disk.loss.skip(&execution.cursor, store: batches.store, tally: &tally)
+        {
+            application.skipLost(in: execution.cursor.slot, lane: execution.cursor.lane)
+            states.waiveProof()
+            // A snapshot makes it last.
+            snapshots.noteSkipped(slot: execution.cursor.slot)
+        }
+        if disk.reviewLoss(cursor: execution.cursor, store: batches.store, core: core, log: log, tally: &tally) {
+            gateway.tell(isStoppedByDamage: disk.loss.isStopped)
         }
     }
 
-    /// A snapshot cannot be read whole any more. If it is the one that a start would need, a new one takes its place as soon as there can
-    /// be one, also of the same slot.
-    mutating func foundDamaged(_ file: SnapshotFile) {
-        guard file == log.currentSnapshot, !core.snapshot.isLost, snapshots.noteDamaged() else { return }
-        tally.counters.damagedSnapshots += 1
-        note(
-            "snapshot: file snapshot/\(file.description.file) of slot \(file.name.slot) is damaged; a new one is taken now. A disk that "
-                + "loses data should be replaced. \(Advice.beforeEmptying)")
+    mutating func considerReadmission() {
+        disk.readmission.takeExposure(core: core, log: &log, tally: &tally)
+        let isLogDamaged: Bool = snapshots.retention.damagedBefore != nil
+        if disk.readmission.turn(isLogDamaged: isLogDamaged, core: &core, log: &log, tally: &tally) { becameWhole() }
+    }
+    /// The superblock says so, or there is none.
+    mutating func becameWhole() {
+        step(.readmitted)
+        disk.readmission.end(core: core, tally: &tally)
     }
 
-    /// What the log has lost, before anything is sent: its votes for such batches wait (PROTOCOL §4 ◆).
-    mutating func tellStart() {
-        tellDamagedPlaces()
-        if core.membership.isAlone, log.isForgetful, !core.recalling.mayHaveLostVows {
-            note(
-                (log.recovery.loss
-                    ?? "log: an earlier start cut it off where it was damaged; commands that followed may be lost")
-                    + "; " + (settings.core.skipsLost ? "it goes on, as \(.skipLost) says" : DamageRepair.adviceAlone))
-        } else if let loss = log.recovery.loss {
-            note(loss)
-        } else if core.recalling.mayHaveLostVows, core.configuration.listed.epoch == 0 || log.generation.counter > 1 {
-            note(
-                "this replica is non-voting: it may have lost a promise or a vote. It executes commands and serves its clients, but its votes "
-                    + "do not count; \(Advice.forgottenMember)")
+    /// A batch was read back, or could not be.
+    mutating func readEnded(_ buffer: UInt32, _ result: LogReadResult) {
+        guard result == .failed else {
+            disk.noteGoodRead()
+            return readBack(buffer, result)
         }
-        damage.start(core: &core, tally: &tally)
-    }
-
-    /// Places in the log where nothing can be read: what is still needed around them is written anew.
-    private mutating func tellDamagedPlaces() {
-        guard let end = log.recovery.damagedBefore else { return }
-        tally.counters.damagedSegments += UInt64(log.recovery.damagedPlaces)
-        retention.noteDamage(before: end)
-        snapshots.wantForDamage()
-        guard log.recovery.loss == nil else { return }
-        note(
-            "log: \(log.recovery.damagedPlaces) places are damaged, the last in segment file \(log.geometry.file(end - 1)). "
-                + "A disk that loses data should be replaced. \(Advice.beforeEmptying)")
-        core.note(.logIsDamaged)
-    }
-
-    mutating func repairDamage() {
-        if damage.hasWork {
-            damage.review(store: batches.store, core: &core, tally: &tally)
-            if log.canCarry(settings.batchBytes) {
-                damage.ask(
-                    now: now, repair: repair, cursor: execution.cursor, ring: ring, core: &core, network: &network,
-                    tally: &tally)
-            }
+        guard let read = batches.reads.remove(buffer: buffer) else {
+            preconditionFailure("a read ended that never began")
         }
-        guard retention.damagedBefore != nil else { return }
-        retention.giveUpDamaged(awaitsSnapshot: snapshots.precedesCarrying(core), core: &core, log: &log, tally: &tally)
+        let verdict: DiskRepair.Verdict = disk.judgeFailedRead(at: read.offset, now: now)
+        // Whoever wants it begins anew.
+        guard verdict != .readAgain else { return drop(buffer, .filling) }
+        batches.reads.add(read)
+        readBack(buffer, verdict == .lost ? .lost : .failed)
     }
 }

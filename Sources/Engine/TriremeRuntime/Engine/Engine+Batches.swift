@@ -9,7 +9,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// A client's thread has filled its buffers already: taking all of them saves 3 % of the processor time of `trireme bench --clients threads`.
     private var sealsPerTurn: Int { turnState.isFedByThreads ? ClientPort.buffers : 4 }
 
-    var maySealPartial: Bool { own.maySealPartial(core: core) && !snapshots.pace.isPacking(now: now) }
+    var maySealPartial: Bool { own.maySealPartial(core: core) && !snapshots.taker.pace.isPacking(now: now) }
     /// Whether this replica's clients wait for nothing but echoes, or for a decision that no slow disk delays.
     public var expectsDecisionSoon: Bool {
         if reads.expectsEchoes { return true }
@@ -41,7 +41,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         // Asking for room costs more than asking the clients.
         if own.inFlight <= OwnLane.fewBatches, !wantsEmptyBatch, !agents.wantRoom, gateway.isEmpty(now: now) { return }
         for _ in 0..<sealsPerTurn {
-            if paceHolds { snapshots.pace.writes.hadToWait(now: now) }
+            if paceHolds { snapshots.noteHeldClients(now: now) }
             guard maySeal else { return }
             if agents.wantRoom { agents.offerRoom() }
             let waited = gateway.pendingSince.map { now >= sealDueAt(pendingSince: min(now, $0)) } ?? false
@@ -88,7 +88,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     func sealDueAt(pendingSince since: UInt64) -> UInt64 {
-        let wait = snapshots.pace.sealAfter(settings.sealAfterNanoseconds, now: now)
+        let wait = snapshots.taker.pace.sealAfter(settings.sealAfterNanoseconds, now: now)
         return own.sealDueAt(waitedAt: max(since + wait, core.ownTurnAt), decisionRoundTrip: core.decisionRoundTrip)
     }
 
@@ -97,24 +97,19 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// others', and what it takes then stays undecided.
     private mutating func tellFullDisk() {
         let isFull =
-            snapshots.isDiskFull
+            snapshots.taker.isDiskFull
             && (!log.canAppend(settings.batchBytes) || own.isStalled(core: core, store: batches.store, now: now))
-        guard isFull || progress.diskIsFull else { return }
-        progress.diskIsFull = isFull
-        gateway.tell(diskIsFull: isFull)
+        if gate.note(diskIsFull: isFull) { gateway.tell(diskIsFull: isFull) }
     }
 
-    public var maySeal: Bool { maySealButForPace && snapshots.pace.writes.isOpen }
-    private var maySealButForPace: Bool { !schemas.holdsCommands && now >= brake.opensAt && hasRoomToSeal }
+    public var maySeal: Bool { maySealButForPace && snapshots.taker.pace.writes.isOpen }
+    private var maySealButForPace: Bool { !schemas.holdsCommands && gate.isOpen(now: now) && hasRoomToSeal }
     private var hasRoomToSeal: Bool {
-        core.recalling.isProven && core.hasBaseLevel && !settings.core.isWitness && !network.isBackedUp
-            && own.isWindowOpen(recordsWaiting: log.recordsWaiting, core: core, store: batches.store, now: now)
-            && log.canAppend(settings.batchBytes)
-            && own.hasRoom(logBytes: log.device.isDurable ? log.usableBytes : nil, core: core, batches: batches)
+        !network.isBackedUp && gate.hasRoom(own: own, core: core, log: log, batches: batches, now: now)
     }
     /// Whether clients wait for nothing but the pace of the log.
     var paceHolds: Bool {
-        !snapshots.pace.writes.isOpen && (gateway.pendingSince != nil || gateway.hasWork) && maySealButForPace
+        !snapshots.taker.pace.writes.isOpen && (gateway.pendingSince != nil || gateway.hasWork) && maySealButForPace
     }
 
     /// Only once compression is in force: the batch then gets a later slot than that entry, which no member without LZ4 executes (PROTOCOL §10 ◆).
@@ -151,8 +146,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         append(batch, buffer: submission.buffer, isLone: isLone)
         own.noteAppended(
             originalBytes: submission.originalBytes ?? submission.payloadBytes, recordsWaiting: log.recordsWaiting)
-        snapshots.pace.writes.took(ownBytes: roundedToPages(Limits.headerBytes + submission.payloadBytes))
-        brake.noteSealed(now: now)
+        snapshots.noteSealed(bytes: roundedToPages(Limits.headerBytes + submission.payloadBytes))
+        gate.noteSealed(now: now)
         _ = pool.drop(submission.buffer, .filling)
     }
 
@@ -251,8 +246,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         batches.store.noteSize(batch)
         ring.noteArrival(now: now)
         tally.counters.receivedPayloadBytes += UInt64(batch.payloadBytes)
-        if damage.count > 0, damage.awaits(batch) {
-            let isAppended = damage.append(
+        if disk.awaits(batch) {
+            let isAppended = disk.mend(
                 batch, buffer: buffer, pool: pool, now: now, core: &core, log: &log, tally: &tally)
             if isAppended { outbox.observer?.repaired(batch, core: core) } else { giveBack(buffer) }
             return
@@ -311,7 +306,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         repair.noteArrival(batch, core: core)
         if network.packets != nil, isCatchUp(batch) {
             core.note(.decidedBatchArrived)
-            transfer.fetcher.shortcut.noteArrival(bytes: batch.payloadBytes, now: now)
+            catchUp.noteDecidedBatch(bytes: batch.payloadBytes, now: now)
         }
         append(batch, buffer: buffer, keeping: admission == .buffered, isLone: isLone)
         passOn(batch, buffer: buffer)

@@ -20,7 +20,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         defer { endReads() }
         sayLastStatus()
         if failure == nil {
-            copies.store(core: core, log: &log)
+            disk.copies.store(core: core, log: &log)
             states.end(
                 slot: executedSlot == core.executor.slot && !executionWaits ? wholeSlot : nil, core: core, log: &log)
         }

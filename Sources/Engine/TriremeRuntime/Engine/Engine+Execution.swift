@@ -27,7 +27,8 @@ package struct ExecutionCursor {
 }
 
 /// How far execution has come.
-struct Execution {
+struct Execution: ~Copyable {
+    var expander: BatchExpander
     var cursor = ExecutionCursor()
     /// Per lane, the generation that was executed last.
     var generations = InlineArray<16, Generation>(repeating: .zero)
@@ -67,7 +68,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
                 continue
             }
             // A snapshot that is due is taken between two slots.
-            if snapshots.isWanted, core.executor.isBetweenSlots { return }
+            if snapshots.taker.isWanted, core.executor.isBetweenSlots { return }
             let next = core.nextExecution()
             if let next { outbox.observer?.executes(next) }
             switch next {
@@ -114,7 +115,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     private mutating func heedLimits() -> Bool {
         guard heedSchema() else { return false }
         guard let obstacle = schemas.keeper?.obstacle else { return true }
-        guard !schemas.hasCaughtUp, bypass.begin(past: execution.cursor.slot, because: obstacle, core: &core, now: now)
+        guard !schemas.hasCaughtUp,
+            catchUp.bypass(slot: execution.cursor.slot, because: obstacle, core: &core, now: now)
         else {
             failure = EngineFailure(obstacle)
             return false
@@ -130,7 +132,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     private mutating func replaceDoubtfulState() {
         let others = core.membership.others.subtracting(core.membership.stateless)
         guard
-            let donor = others.first(where: { isHeard($0, within: hearingNanoseconds) })
+            let donor = others.first(where: { isHeard($0) })
                 ?? others.first(where: { _ in true })
         else {
             failure = EngineFailure(
@@ -158,7 +160,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     /// Executes the batch at the cursor, if it is at hand.
     private mutating func executeNext() -> Bool {
-        if bypass.isUndecided, bypass.beginAsJoiner(core: &core, now: now) { return false }
+        if catchUp.bypassesFirstBatch(core: &core, now: now) { return false }
         guard let cell = batches.store.cell(execution.cursor.lane, execution.cursor.generation, execution.cursor.next)
         else {
             if execution.cursor.lacking != execution.cursor.next {
@@ -234,11 +236,11 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     private mutating func expandAndExecute(_ batch: BatchDescriptor, in buffer: UInt32, isOwn: Bool) -> (Bool, UInt32)?
     {
         let slot = execution.cursor.slot
-        switch expander.expand(batch, payload: pool.payload(buffer)) {
+        switch execution.expander.expand(batch, payload: pool.payload(buffer)) {
         case .expanded(let original, let payload):
             let isDone = application.execute(
                 original, payload: payload, slot: slot, timestamp: execution.cursor.timestamp, isOwn: isOwn)
-            if !isDone { expander.keep() }
+            if !isDone { execution.expander.keep() }
             return (isDone, batch.count)
         case .malformed:
             tally.counters.malformedBatches += 1
@@ -275,12 +277,12 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             : states.isRefusing
                 ? .unread(.diverged)
                 : loss.isStopped
-                    ? .damaged : progress.diskIsFull ? .unread(.diskFull) : progress.standstill.map { .unread($0) }
+                    ? .damaged : gate.diskIsFull ? .unread(.diskFull) : gate.standstill.map { .unread($0) }
         let surroundings = Reads.Surroundings(
             slot: max(core.executor.slot, execution.cursor.slot),
             timestamp: max(core.executor.cut.timestamp, execution.cursor.timestamp),
-            isStateWhole: !transfer.fetcher.holdsExecution && !core.snapshot.isLost && !core.snapshot.isRejected
-                && !schemas.holdsReads && !files.isDamaged && !states.isProving,
+            isStateWhole: !catchUp.fetcher.holdsExecution && !core.snapshot.isLost && !core.snapshot.isRejected
+                && !schemas.holdsReads && !snapshots.files.isDamaged && !states.isProving,
             sealed: own.sealed, executed: own.executed, refusal: refusal, hearsQuorum: hearsQuorum)
         let wasStalled = reads.isStalled
         let mayFollow = reads.serve(surroundings, before: batch, core: core, application: application) {
@@ -381,7 +383,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             return
         }
         guard result == .whole, log.verify(pool.frame(buffer), offset: read.offset) == read.batch else {
-            foundDamaged(read.batch, at: read.offset)
+            disk.found(read.batch, at: read.offset, store: batches.store, core: &core, tally: &tally)
             drop(buffer, .filling)
             return
         }
@@ -397,7 +399,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             }
         case .repair(let member):
             repair.send(read.batch, buffer: buffer, to: member, pool: pool, network: &network, tally: &tally)
-        case .carry: retention.carry(read.batch, from: buffer, batches: batches, core: &core, log: &log, tally: &tally)
+        case .carry:
+            snapshots.retention.carry(read.batch, from: buffer, batches: batches, core: &core, log: &log, tally: &tally)
         }
         drop(buffer, .filling)
     }

@@ -30,7 +30,7 @@ public struct RecoveredState: ~Copyable {
     var proof: ReplayProof = ReplayProof()
 
     public init(_ settings: EngineSettings) {
-        restoreCheck = RestoreCheck(acceptsLoss: settings.acceptsLossyRestore)
+        restoreCheck = RestoreCheck(settings)
         core = ReplicaCore(settings.core, isForgetful: settings.isForgetful, seed: settings.seed)
         store = BatchStore(capacity: settings.batchIndexCapacity)
         retention = LogRetention(slots: settings.core.entryHistorySlots)
@@ -173,6 +173,14 @@ public struct RecoveredState: ~Copyable {
 }
 
 extension Application {
+    /// Executes a batch to its end, for callers that have no turns. It spins while threads execute, so only tests may use it with those.
+    package func apply(
+        _ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool
+    ) {
+        guard !execute(batch, payload: payload, slot: slot, timestamp: timestamp, isOwn: isOwn) else { return }
+        while takeExecuted() == 0, failure == nil {}
+    }
+
     func use(_ versions: Versions) {
         use(level: versions.level)
         use(version: versions.machine)

@@ -65,7 +65,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if let sequencer = core.sequencer {
             report.sequencer = sequencer.index
             reporting.sequencerKnownAt = now
-        } else if now - reporting.sequencerKnownAt > hearingNanoseconds {
+        } else if now - reporting.sequencerKnownAt > Contact.silenceNanoseconds(core) {
             // An ordinary election is over sooner.
             report.sequencer = nil
         }
@@ -73,7 +73,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         report.suspicionNanoseconds = core.timeouts.suspicion
         report.electionNanoseconds = core.timeouts.election
         var decided = core.learner.commitIndex
-        for member in core.membership.others where isHeard(member, within: hearingNanoseconds) {
+        for member in core.membership.others where isHeard(member) {
             decided = max(decided, core.status(of: member).pointee.commitIndex)
         }
         let newest = core.epochs.newest
@@ -118,9 +118,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         report.timeOffsetMicroseconds = core.clock.time.map { Int64(clamping: $0) - Int64(core.now / 1_000) }
         report.isOverloaded = reporting.overload.isOverloaded(refused: gateway.refusedByOverload, now: now)
         report.slowModes =
-            snapshots.pace.isPacking(now: now) || snapshots.pace.writes.isBinding(now: now)
+            snapshots.taker.pace.isPacking(now: now) || snapshots.taker.pace.writes.isBinding(now: now)
             ? SlowMode.smallLog.rawValue : 0
-        (report.awaitedMembers, report.faultyLinks) = (brake.awaited, slowLinks.faulty)
+        (report.awaitedMembers, report.faultyLinks) = (gate.brake.awaited, repair.slowLinks.faulty)
         (report.isInDoubt, report.hasHistory) = (core.recalling.isInDoubt, search == nil)
         report.knowsMajority = isOutvoted
         (report.isRefusing, report.isRepairing) = (states.isRefusing, states.isRepairing)
@@ -132,10 +132,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             reporting.targetMetAt = now
         }
         report.snapshotSlot = core.snapshot.slot
-        snapshots.fill(&report, core: core)
+        snapshots.taker.fill(&report, core: core)
         // One in memory is no news.
         report.snapshotBytes = log.device.isDurable ? stateBytes : 0
-        (report.progressBytes, report.progressTotalBytes) = transfer.fetcher.progress(log)
+        (report.progressBytes, report.progressTotalBytes) = catchUp.fetcher.progress(log)
         report.electionCause = core.election.suspicions > reporting.toldSuspicions ? core.election.cause : .handOver
         if core.sequencer != nil { reporting.toldSuspicions = core.election.suspicions }
         report.readiness = readiness(knowsSequencer: report.sequencer != nil)
@@ -147,7 +147,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
 
     private mutating func member(_ member: Int, decided: UInt64, _ unicastMembers: UInt16) -> ReplicaReport.Member {
         var told = ReplicaReport.Member()
-        told.isLinkSlow = slowLinks.behind.contains(ReplicaID(member))
+        told.isLinkSlow = repair.slowLinks.behind.contains(ReplicaID(member))
         guard member != settings.core.me.index else {
             told.silentNanoseconds = 0
             told.knows = core.offers
@@ -156,7 +156,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             told.isVoting =
                 core.membership.isAcceptor && core.recalling.isProven && !core.isForgetful && !core.isStranded
                 && !told.isDiskStill
-                && !progress.diskIsFull && !told.isLinkSlow
+                && !gate.diskIsFull && !told.isLinkSlow
             return told
         }
         let id = ReplicaID(member)
@@ -169,8 +169,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         told.link = network.packets?.report(of: id) ?? LinkReport()
         // Behind a slow link, or one that a catch-up fills, every heartbeat comes late.
         told.isSlow =
-            core.timeouts.slowMembers.contains(id) && !slowLinks.behind.contains(settings.core.me)
-            && (!transfer.receiver.isActive || reporting.slow.contains(id))
+            core.timeouts.slowMembers.contains(id) && !repair.slowLinks.behind.contains(settings.core.me)
+            && (!catchUp.receiver.isActive || reporting.slow.contains(id))
             && told.silentNanoseconds < Self.pauseNanoseconds
         if told.isSlow { reporting.slow.insert(id) } else { reporting.slow.remove(id) }
         // Until a member may vote, it only names the incarnations that it has heard of.
@@ -207,7 +207,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         where FiringTime.isFar(core.status(of: member).pointee.executedSlot, beyond: own) { return }
         reporting.targetMetAt = min(now, reporting.targetMetAt + time)
         // Without a quorum, commands would not be decided after the timers either.
-        if hearsQuorum { progress.since = progress.since.map { [now] in min(now, $0 + time) } }
+        if hearsQuorum { gate.excuse(time, now: now) }
         for member in core.membership.all
         where member == settings.core.me || !FiringTime.isFar(own, beyond: core.status(of: member).pointee.executedSlot)
         {
@@ -218,12 +218,6 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         }
     }
 
-    /// Whether this replica's votes will count again without an operator's word.
-    private var expectsReadmission: Bool {
-        core.recalling.mayHaveLostVows && (settings.readmits || !core.membership.isAcceptor)
-            && !loss.readmission.isToldToWait && !core.bindsAlone
-    }
-
     private func readiness(knowsSequencer: Bool) -> Readiness {
         if let search { return search.isJoining ? .joining : .founding }
         if loss.isStopped { return .damaged }
@@ -231,18 +225,18 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if !core.recalling.isProven, core.membership.isLatest { return .recalling }
         if states.isRefusing { return states.resync.donors == nil ? .diverged : .needsSnapshot }
         // A replica that catches up sees no new slot decided, so it may suspect a sound sequencer.
-        let followsStream = transfer.receiver.replacesRequests || transfer.receiver.inbox.stream != 0 && Lag.isFar(core)
+        let followsStream = catchUp.receiver.replacesRequests || catchUp.receiver.inbox.stream != 0 && Lag.isFar(core)
         if let standstill { return standstill == .undecided && followsStream ? .behind : Readiness(standstill) }
-        if !hearsQuorum { return snapshots.hasDamagedFiles ? .needsSnapshot : .noQuorum }
-        if progress.diskIsFull { return .diskFull }
-        if snapshots.failures.isFailing, log.device.isDurable, logRunsShort { return .snapshotFails }
-        if core.isStranded || (transfer.fetcher.isActive && transfer.fetcher.copyAbove == nil) { return .needsSnapshot }
+        if !hearsQuorum { return snapshots.taker.hasDamagedFiles ? .needsSnapshot : .noQuorum }
+        if gate.diskIsFull { return .diskFull }
+        if snapshots.taker.failures.isFailing, log.device.isDurable, logRunsShort { return .snapshotFails }
+        if core.isStranded || (catchUp.fetcher.isActive && catchUp.fetcher.copyAbove == nil) { return .needsSnapshot }
         if !core.membership.isLatest || states.isProving { return .behind }
         if !knowsSequencer { return followsStream ? .behind : .noSequencer }
         // A sequencer of release 0.9.0 may hold the cluster version back, and this replica seals nothing meanwhile.
         if !core.hasBaseLevel { return .behind }
         if reporting.wasTargetLate || now - min(now, reporting.targetMetAt) > lagNanoseconds { return .behind }
-        return expectsReadmission ? .readmitting : .ready
+        return disk.readmission.isExpected(core) ? .readmitting : .ready
     }
 
     // MARK: Disks
@@ -271,7 +265,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         guard log.device.isDurable else { return }
         for member in core.membership.all {
             // Whoever is silent says nothing of its disk.
-            if member != settings.core.me, !isHeard(member, within: hearingNanoseconds) {
+            if member != settings.core.me, !isHeard(member) {
                 reporting.disks[member.index].forget()
             }
             let disk = reporting.disks[member.index]

@@ -44,7 +44,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     mutating func beginRound() {
         if rounds.isByClock {
             noteDisks()
-            copies.turn(now: now, core: core, log: &log, tally: &tally)
+            disk.copies.turn(now: now, core: core, log: &log, tally: &tally)
             if log.canAppend(batches.largestBatchBytes) || rounds.logHadRoomAt == 0 { rounds.logHadRoomAt = now }
             // The others have to know before they blame an origin's link (``LaneWatch``).
             core.note(.logIsFull(now - rounds.logHadRoomAt > settings.core.timing.stuckNanoseconds / 4))
@@ -58,8 +58,8 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if let packets = network.packets {
             pool.fitBatches(sendBytes: network.sendBytes, linkBytesPerSecond: packets.linkBytesPerSecond)
             core.note(.linkShare(bytesPerSecond: packets.linkBytesPerSecond))
-            slowLinks.review(packets, core: &core, now: now)
-            SlowLinkWatch.spareMembers(of: packets, skipsNewBatches: transfer.receiver.skipsNewBatches, core: core)
+            repair.reviewLinks(packets, core: &core, now: now)
+            SlowLinkWatch.spareMembers(of: packets, skipsNewBatches: catchUp.receiver.skipsNewBatches, core: core)
         }
         ring.review(isByClock: rounds.isByClock, now: now, counters: tally.counters, network: network, core: &core)
     }
@@ -67,23 +67,22 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     /// After what was decided has been executed.
     mutating func endRound() {
         considerSnapshot()
-        catchUp()
+        fetchSnapshot()
         followStream()
-        serveStreams()
-        if !brake.pressed.isEmpty { brake.expire(now: now) }
-        serveSnapshot()
+        serveOthers()
         feeds.turn(now: now, comparison: states.comparison, core: &core, network: &network)
-        discardSnapshots()
-        repairDamage()
-        scrubber.turn(now: now, hasSnapshot: !core.snapshot.isLost, log: &log)
-        let keepsFormer = files.hasFormer && snapshotDemand.isServingFormer
-        if let successor = files.turn(
-            now: now, keepsFormer: keepsFormer, fetch: transfer.fetcher.phase, hearsQuorum: files.isUsed && hearsQuorum,
-            log: log, states: &states, core: &core, tally: &tally)
+        // A replica without a disk keeps a snapshot only while another one may fetch it.
+        if !log.device.isDurable, catchUp.isAtRest(now: now) { snapshots.discard(now: now, log: &log) }
+        disk.turn(
+            now: now, repair: repair, cursor: execution.cursor, ring: ring, store: batches.store, snapshots: &snapshots,
+            core: &core, log: &log, network: &network, tally: &tally)
+        let keepsFormer = snapshots.files.hasFormer && catchUp.isServingFormer(now: now, core: core, log: log)
+        if let successor = snapshots.tendFiles(
+            now: now, keepsFormer: keepsFormer, fetch: catchUp.fetcher.phase, log: log, states: &states, core: &core,
+            tally: &tally)
         {
             step(.handOver(to: successor))
         }
-        takeExposure()
         considerReadmission()
         if failure == nil { states.turn(now: now, slot: wholeSlot, core: core, log: &log, network: &network) }
         if !core.membership.all.isSubset(of: core.membership.acceptors) {
@@ -92,15 +91,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         core.note(
             .hasSnapshot(
                 log.device.isDurable && core.snapshot.slot > 0 && !core.snapshot.isLost && !states.comparison.hasDispute
-                    && !files.isDamaged
+                    && !snapshots.files.isDamaged
             ))
-        if states.resync.donors != nil || bypass.donors != nil {
-            let fetched = transfer.fetcher.holdsExecution ? nil : transfer.fetcher.progress(log).0
-            states.followResync(now: now, fetched: fetched, core: &core, tally: &tally)
-            if states.resync.donors == nil, let reason = bypass.turn(fetched: fetched, core: &core, now: now) {
-                failure = EngineFailure(reason)
-            }
-        }
+        catchUp.followReplacement(now: now, states: &states, core: &core, log: log, tally: &tally)
         if states.wantsRepair(now: now, core: core, tally: &tally) { resync(from: nil) }
         if application.hasSubscribers || execution.timers.dueAt < now + TimerPrompt.deputyNanoseconds {
             core.note(.wantsVotes)
@@ -108,26 +101,27 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         vouch()
         rounds.turnDueAt = roundDue
         let hasSnapshotWork =
-            snapshots.isWanted || snapshots.isTaking || log.isWritingSnapshot || retention.isCarrying
-            || transfer.hasWork
+            snapshots.hasWork || log.isWritingSnapshot || catchUp.hasWork
         let hasLostSomething =
-            damage.hasWork || loss.isStopped || core.snapshot.isLost
+            disk.damage.hasWork || loss.isStopped || core.snapshot.isLost
             || core.recalling.mayHaveLostVows
-        rounds.isUnderWay = hasSnapshotWork || hasLostSomething || progress.standstill != nil || states.isProving
+        rounds.isUnderWay = hasSnapshotWork || hasLostSomething || gate.standstill != nil || states.isProving
         if rounds.isUnderWay || (settings.core.timing.restNanoseconds > 0 && doClientsWait) { core.note(.hasWork) }
     }
 
     /// A replica at rest would take the gaps between its turns for pauses of the process, and never refuse these clients.
     private var doClientsWait: Bool {
-        reads.isActive || progress.since != nil || own.inFlight > 0 || execution.handed.firstSlot != .max
+        reads.isActive || gate.isWaiting || own.inFlight > 0 || execution.handed.firstSlot != .max
     }
 
     private var roundDue: UInt64 {
-        var due = min(snapshotDue, scrubber.nextDue(log), files.dueAt)
+        var due = min(
+            catchUp.nextDue(now: now, log: log),
+            snapshots.taker.nextDue(now: now, core: core, store: batches.store, log: log),
+            disk.nextDue(now: now, core: core, log: log), snapshots.files.dueAt)
         if let vouchDueAt = rounds.vouchDueAt {
             due = min(due, max(vouchDueAt, now + settings.vouchAfterNanoseconds / 16))
         }
-        if damage.count > 0 { due = min(due, max(damage.dueAt, now + settings.core.timing.retryNanoseconds / 2)) }
         return due
     }
 

@@ -77,7 +77,10 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         turnState.quickNanosecondsLeft = Self.quickNanoseconds
         let isOrdered = turnState.isShort && arrivals > 0
         if isOrdered { serveArrivals() }
-        if !turnState.isShort { considerPace() }
+        if !turnState.isShort, log.device.isDurable {
+            snapshots.keepPace(
+                heldSlot: catchUp.heldSlot, now: now, batches: batches, core: &core, log: &log, tally: &tally)
+        }
         agents.beginTurn()
         reads.admit(sealed: own.sealed, now: now)
         let couldSeal = maySealPartial
@@ -97,7 +100,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         executeInStage()
         // No reply waits for the housekeeping.
         if rounds.isNow { endClientsTurn() }
-        if transfer.fetcher.takesShortcut || transfer.receiver.replacesRequests { repair.restartAll() }
+        if catchUp.fetcher.takesShortcut || catchUp.receiver.replacesRequests { repair.restartAll() }
         repair.askForMissing(
             now: now, cursor: execution.cursor, ring: ring, batches: batches, log: log, core: &core, network: &network,
             tally: &tally)
@@ -154,7 +157,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         let isWaiting =
             isLight && (core.awaitsVotes || !own.isDecided(core: core))
             && packets.linkBytesPerSecond == 0
-        guard tail.review(isWaiting: isWaiting, commitIndex: core.learner.commitIndex, now: now) else { return }
+        guard repair.isDecisionOverdue(isWaiting: isWaiting, commitIndex: core.learner.commitIndex, now: now) else {
+            return
+        }
         tally.counters.decisionProbes += 1
         repeatLone()
         step(.decisionOverdue)
@@ -261,12 +266,14 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
     }
 
     private func nextDue() -> UInt64 {
-        guard !turnState.hasMoreToSeal, !turnState.hasMoreToExecute, !retention.hasMoreToCarry, !rounds.isWanted else {
+        guard !turnState.hasMoreToSeal, !turnState.hasMoreToExecute, !snapshots.retention.hasMoreToCarry,
+            !rounds.isWanted
+        else {
             return now
         }
         // What a partial batch waited for was executed since: it leaves at once (ARCHITECTURE, principle 5).
         if turnState.ownWhenSealing > 0, own.inFlight == 0, gateway.pendingSince != nil,
-            !snapshots.pace.isPacking(now: now), maySeal
+            !snapshots.taker.pace.isPacking(now: now), maySeal
         {
             return now
         }
@@ -279,9 +286,9 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         if execution.timers.dueAt > now { due = min(due, execution.timers.dueAt) }
         // Votes wait in the core while the log is busy.
         if log.recordsQueued > 0, log.isBusy { due = min(due, log.opensAt) }
-        if paceHolds { due = min(due, snapshots.pace.writes.opensAt) }
-        if brake.opensAt > now { due = min(due, brake.opensAt) }
-        due = min(due, repair.dueAt(), min(tail.dueAt, lone.dueAt))
+        if paceHolds { due = min(due, snapshots.taker.pace.writes.opensAt) }
+        if gate.brake.opensAt > now { due = min(due, gate.brake.opensAt) }
+        due = min(due, repair.dueAt(), min(repair.probeDueAt, lone.dueAt))
         return min(due, agents.dueAt, application.nextTurnAt)
     }
 }

@@ -9,7 +9,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     public var core: ReplicaCore
     public var log: Log<Device>
     public var network: Wire
-    public let pool: BufferPool
+    public var pool: BufferPool { batches.pool }
     let application: any Application
     public let gateway: any Gateway
     public var stages = StageMeter()
@@ -23,14 +23,13 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     var turnState: TurnState
     var rounds = Rounds()
     var outbox: Outbox
-    var execution = Execution()
+    var execution: Execution
     let reads: Reads
     let agents: Agents
-    var progress = ClientProgress()
+    var gate: SealGate
     var reporting = Reporting()
     var schemas: SchemaDesk
     var feeds: FeedDesk
-    var files: FileDesk
 
     // Batches.
     var own: OwnLane
@@ -38,24 +37,13 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     var batches: BatchCache
     var repair: BatchRepair
     var ring: Ring
-    var tail: TailProbe = TailProbe()
-    var slowLinks: SlowLinkWatch = SlowLinkWatch()
     var compressor: BatchCompressor
-    var expander: BatchExpander
 
-    // Damage.
-    var damage: DamageRepair
-    public internal(set) var loss = Loss()
-    var scrubber: DiskScrubber
+    // The state, and what keeps it.
     var states: StateWatch
-    var copies: CopyGuard
-
-    // Snapshots.
-    var snapshots: SnapshotTaker
-    var retention: LogRetention
-    var transfer: SnapshotTransfer
-    var bypass: ReplayBypass
-    var brake: WriteBrake
+    var snapshots: Snapshots
+    var catchUp: CatchUp
+    var disk: DiskRepair
 
     /// Opens an engine: reads its log, and restores the state machine from the snapshot. Nothing is sent before ``start()``.
     ///
@@ -102,7 +90,6 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         log.note(recovered.proof.lastMark)
         core = recovered.core
         core.recover(log.sightings)
-        copies = CopyGuard(settings)
         // The log remembers it, whatever the caller says (PROTOCOL §9 ◆).
         // Damage may hide that the cluster has grown again, so only one that never had others counts as alone.
         let hasHadOthers = log.hasHadOthers || settings.core.members > 1 || log.generation.epoch > settings.core.epoch
@@ -115,10 +102,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
             ? nil : HistorySearch(stored: log.history, restored: log.snapshotDescription, settings)
         network.history = log.history.isSettled ? log.history.id : nil
         core.note(.logIsAlone(log.isAlone))
-        transfer = SnapshotTransfer(
-            settings: settings, blockBytes: log.snapshotBlockBytes, files: application.snapshotFiles)
-        bypass = ReplayBypass(settings, application: application)
-        scrubber = DiskScrubber(roundNanoseconds: settings.scrubNanoseconds, blockBytes: log.snapshotBlockBytes)
+        catchUp = CatchUp(settings, blockBytes: log.snapshotBlockBytes, application: application)
+        disk = DiskRepair(settings, blockBytes: log.snapshotBlockBytes, lost: recovered.damage)
         own = OwnLane(settings, isDurable: log.device.isDurable)
         lone = LoneBatches(settings)
         agents = gateway.agents
@@ -129,7 +114,6 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         tally.notices = recovered.notices
         self.log = log
         self.network = network
-        self.pool = pool
         self.application = application
         self.gateway = gateway
         turnState = TurnState(isFedByThreads: gateway.isFedByThreads)
@@ -138,17 +122,14 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
                 waitsForSlowMembers: settings.waitsForSlowMembers, catchUpPercent: settings.catchUpPercent))
         schemas = SchemaDesk(application.schemaKeeper)
         feeds = FeedDesk(application.feedKeeper)
-        files = FileDesk(application.snapshotFiles, settings)
         reads = Reads(gateway, refuseAfterNanoseconds: settings.refuseAfterNanoseconds)
-        damage = DamageRepair(settings, lost: recovered.damage)
         batches = BatchCache(settings, store: recovered.store, pool: pool)
-        retention = recovered.retention
+        snapshots = Snapshots(settings, application: application, retention: recovered.retention)
         repair = BatchRepair(settings)
-        brake = WriteBrake(refuseAfterNanoseconds: settings.refuseAfterNanoseconds)
+        gate = SealGate(settings)
         ring = Ring(settings)
         compressor = BatchCompressor(settings.compression)
-        expander = BatchExpander(knows: settings.core.knows)
-        snapshots = SnapshotTaker(settings, application: application)
+        execution = Execution(expander: BatchExpander(knows: settings.core.knows))
     }
 
     /// Opens for business: from here on things are sent. Everything recovered must be durable.
@@ -156,15 +137,11 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         holdUpgrades(at: settings.heldVersion)
         followTrust()
         core.finishRecovery(generation: settings.generation)
-        tellStart()
+        disk.start(snapshots: &snapshots, core: &core, log: log, tally: &tally)
         turnState.countedSlots = core.learner.commitIndex
         _ = follow(core.executor.cut.versions)
         states.start(at: core.executor.cut.timestamp)
-        if core.snapshot.slot > 0 {
-            snapshots.adopt(
-                at: retention.keep(
-                    after: core.snapshot.slot, cut: core.snapshot.cut, from: log.endOffset, store: batches.store))
-        }
+        snapshots.start(core: core, log: log, store: batches.store)
         while let buffer = pool.take(.receive) { network.provide(buffer: buffer, at: pool.frame(buffer)) }
     }
 
@@ -185,14 +162,14 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     public var hasNotice: Bool { !tally.notices.isEmpty }
     public mutating func takeNotice() -> Sentence? { tally.notices.take() }
     /// Why clients are refused at present, if they are.
-    public var standstill: Standstill? { progress.standstill }
+    public var standstill: Standstill? { gate.standstill }
     /// Own batches sealed and not executed yet.
     public var ownInFlight: UInt64 { own.inFlight }
 
     // MARK: The state
 
     /// Of the durable snapshot with its files.
-    var stateBytes: UInt64 { (log.snapshotDescription?.lengthBytes ?? 0) + files.bytes }
+    var stateBytes: UInt64 { snapshots.stateBytes(log) }
     var isBetweenSlots: Bool { core.executor.isBetweenSlots && !execution.cursor.isActive }
     /// The last slot that was executed, if the state machine has or will have exactly the state after it.
     var wholeSlot: UInt64? { isBetweenSlots ? restoredSlot : nil }
@@ -248,7 +225,7 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
     @inline(__always)
     mutating func carryOut() {
         guard outbox.hasWork else { return }
-        outbox.carryOut(core: core, retention: &retention, log: &log, network: &network, counters: &tally.counters)
+        snapshots.carryOut(&outbox, core: core, log: &log, network: &network, counters: &tally.counters)
     }
     mutating func sendStatus() {
         if core.routes.dueAt <= now {
@@ -279,16 +256,14 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
                 repair.serve(
                     request, to: from, reported: core.status(of: from).received(request.lane.index), now: now,
                     batches: &batches, log: &log, network: &network, tally: &tally)
-            case .snapshotRequest, .snapshotOffer, .snapshotPull:
+            case .snapshotRequest, .snapshotOffer, .snapshotPull, .catchUpPull:
                 rounds.isWanted = true
-                takeSnapshotMessage(kind, from: from, body)
-            case .catchUpPull:
-                guard let pull = CatchUpPull.decode(body, founders: settings.core.members) else { return }
-                rounds.isWanted = true
-                transfer.donor.take(pull, from: from, core: core, packets: network.packets, now: now, tally: &tally)
+                catchUp.take(
+                    kind, body, from: from, now: now, states: states, snapshots: &snapshots, core: &core, log: &log,
+                    network: &network, tally: &tally)
             case .catchUpPace:
-                if let pace = CatchUpPace.decode(body) { brake.take(pace, now: now) }
-                if let request = PauseRequest.decode(body) { brake.take(request, now: now) }
+                if let pace = CatchUpPace.decode(body) { gate.take(pace, now: now) }
+                if let request = PauseRequest.decode(body) { gate.take(request, now: now) }
             case .feedPull, .feedPiece:
                 rounds.isWanted = true
                 if kind == .feedPiece || !states.isProving { feeds.keeper?.take(kind, body, from: from, now: now) }
@@ -307,7 +282,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
                 giveBack(buffer)
             } else if batch.lane.index == Limits.snapshotLane {
                 rounds.isWanted = true
-                receivePiece(batch, from: from, frame: frame)
+                catchUp.take(
+                    piece: batch, from: from, frame: frame, now: now, core: &core, log: &log, counters: &tally.counters)
                 giveBack(buffer)
             } else {
                 if network.packets != nil { repair.noteSupplier(from, of: batch, core: core) }
@@ -318,8 +294,8 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
             case .buffer(let buffer): if pool.sent(buffer) { batches.reclaimed(buffer, network: &network) }
             case .snapshotBlock(let block):
                 rounds.isWanted = true
-                transfer.server.sent(block: block)
-            case .streamChunk(let member, let place): transfer.donor.noteSent(place: place, to: member)
+                catchUp.noteSent(block: block)
+            case .streamChunk(let member, let place): catchUp.noteSent(chunk: place, to: member)
             }
         }
     }
@@ -329,12 +305,14 @@ public struct Engine<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyabl
         case .written(let buffer): return drop(buffer, .write)
         case .durable(let index): return step(.durable(index))
         case .read(.batch(let buffer), let result): readEnded(buffer, result)
-        case .read(.stream(let member), let result): transfer.donor.endRead(for: member, isWhole: result == .whole)
-        case .read(_, let result): scrubReadEnded(result)
+        case .read(.stream(let member), let result): catchUp.endStreamRead(for: member, isWhole: result == .whole)
+        case .read(_, let result):
+            disk.endLogRead(
+                result, now: now, store: batches.store, snapshots: &snapshots, core: &core, log: log, tally: &tally)
         case .snapshotDurable(let slot): snapshotBecameDurable(slot)
         case .snapshotRead(let reader, let ok): snapshotRead(for: reader, ok: ok)
-        case .forgetfulDurable: forgetfulBecameDurable()
-        case .wholeDurable: if loss.readmission.isWritten { becameWhole() }
+        case .forgetfulDurable: disk.readmission.forgetfulBecameDurable(tally: &tally)
+        case .wholeDurable: if disk.readmission.isWritten { becameWhole() }
         case .snapshotRefused(let refusal): snapshotRefused(refusal)
         case .released: break
         case .failed(let error): failure = EngineFailure(error.sentence)

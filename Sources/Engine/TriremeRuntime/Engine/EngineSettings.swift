@@ -52,9 +52,9 @@ public struct EngineSettings: Sendable {
     public var waitsForSlowMembers = false
 
     /// Whether a replica refuses clients while its state may be wrong.
-    public var refusesWhenDiverged = false
+    public var refusesWhenDiverged = true
     /// How such a replica takes the majority's state by itself; `nil`: it waits for an operator.
-    public var selfRepair: SelfRepair?
+    public var selfRepair: SelfRepair? = SelfRepair()
     /// A replay that ends at this slot or before may reach another state than the log has recorded.
     public var acceptsReplayThroughSlot: UInt64 = 0
     package var provesReplay: Bool = true
@@ -77,7 +77,7 @@ public struct EngineSettings: Sendable {
     /// a day, which no disk notices.
     public var scrubNanoseconds: UInt64 = 86_400_000_000_000
     /// How often ``CopyGuard`` looks at the others' progress. It stores progress after 4 to 40 looks. 0: never.
-    public var sightingNanoseconds: UInt64 = 0
+    public var sightingNanoseconds: UInt64 = 250_000_000
     /// The operator has said that this member's data is lost. So a new directory takes its place even where the others cannot readmit it.
     public var replacesMember: Bool = false
     /// The quorums that the cluster file lists, if members have changed since the founding. Only a new directory needs them.

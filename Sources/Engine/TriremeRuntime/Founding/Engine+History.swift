@@ -47,9 +47,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         // These parts keep the generation. None has done any work, since the core has been silent.
         own = OwnLane(settings, isDurable: log.device.isDurable)
         repair = BatchRepair(settings)
-        transfer = SnapshotTransfer(
-            settings: settings, blockBytes: log.snapshotBlockBytes, files: application.snapshotFiles)
-        bypass = ReplayBypass(settings, application: application)
+        catchUp = CatchUp(settings, blockBytes: log.snapshotBlockBytes, application: application)
         snapshots.join(as: generation)
         states.join(as: generation)
     }

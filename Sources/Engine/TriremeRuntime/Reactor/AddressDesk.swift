@@ -80,7 +80,7 @@ public final class AddressDesk: Sendable {
 
     /// The reactor's thread.
     func exchange(_ network: inout UDPNetwork, mayTell: Bool, now: UInt64) {
-        let told = network.introductions
+        let told = network.senders.introductions
         var addresses = InlineArray<16, IPAddress>(repeating: 0)
         for member in told.indices { addresses[member] = network.address(of: ReplicaID(member)) }
         let (sought, due) = state.withLock { state in

@@ -114,11 +114,11 @@ package final class MomentErrand: Sendable {
             let (written, former) = (engine.tally.counters.snapshots, next.formerSnapshots)
             next.formerSnapshots = former ?? written
             let isIdle =
-                engine.mayBeginSnapshot && !engine.transfer.fetcher.isActive && !engine.snapshotDemand.isServingFormer
+                engine.mayTakeSnapshot && !engine.snapshotDemand.isServingFormer
             // Where snapshots follow each other without a break, only the pause itself makes one.
             let isReady = isIdle || written >= (former ?? written) + 2
             next.enter(wanted >= .quiet ? .draining : isReady ? .ready : .busy, now: now)
-            next.pauseEndsAt = now + engine.brake.pause.limit
+            next.pauseEndsAt = now + engine.gate.brake.pause.limit
         case .draining:
             if next.barrier == nil { (next.barrier, next.slot) = (ReadBarrier(engine.core), engine.core.executor.slot) }
             guard next.barrier?.review(engine.core) == .passed else { return }
@@ -136,7 +136,7 @@ package final class MomentErrand: Sendable {
             guard next.barrier?.review(engine.core) == .passed else { return }
             next.enter(engine.wholeSlot == next.slot ? .confirmed : .ended, now: now)
         case .confirmed, .captured:
-            let newest = max(engine.log.currentSnapshot?.name.slot ?? 0, engine.snapshots.inFlight?.slot ?? 0)
+            let newest = max(engine.log.currentSnapshot?.name.slot ?? 0, engine.snapshots.taker.inFlight?.slot ?? 0)
             if next.stage == .confirmed, newest >= next.slot {
                 next.enter(.captured, now: now)
             } else if newest > next.slot {
@@ -151,15 +151,15 @@ package final class MomentErrand: Sendable {
         _ engine: borrowing Engine<Device, Wire>, after waited: UInt64, now: UInt64
     ) -> Bool {
         // A dead member's batch may stay undecided for good.
-        guard waited < engine.brake.pause.limit / 2 else { return true }
-        guard now < engine.brake.pause.endsAt, engine.core.learner.commitIndex == engine.core.executor.slot else {
+        guard waited < engine.gate.brake.pause.limit / 2 else { return true }
+        guard now < engine.gate.brake.pause.endsAt, engine.core.learner.commitIndex == engine.core.executor.slot else {
             return false
         }
         for member in engine.core.membership.all {
             let committed = engine.core.learner.committed[member.index]
             guard engine.core.lanes.undecided(member, committed: committed) == 0 else { return false }
             // The member seals until the request reaches it, and its last batch then has the same way back.
-            if member != engine.settings.core.me, engine.isHeard(member, within: engine.hearingNanoseconds),
+            if member != engine.settings.core.me, engine.isHeard(member),
                 waited < engine.core.timeouts.roundTrip(to: member)
             {
                 return false
@@ -171,7 +171,7 @@ package final class MomentErrand: Sendable {
     private static func send<Device: StorageDevice & ~Copyable, Wire: Network & ~Copyable>(
         _ request: PauseRequest, _ engine: inout Engine<Device, Wire>, now: UInt64
     ) {
-        engine.brake.take(request, now: now)
+        engine.gate.take(request, now: now)
         for other in engine.core.membership.others {
             engine.network.send(.catchUpPace, to: other) { request.encode(into: &$0) }
         }

@@ -41,15 +41,16 @@ struct Reporter {
         for member in report.members.indices where report.members[member].role != .vacant {
             let isSilent: Bool = !report.members[member].isHeard
             report.members[member].address = engine.network.address(of: ReplicaID(member))
-            report.members[member].hasOtherClusterID = isSilent && isRecent(engine.network.otherClusterAt[member])
-            report.members[member].hasOtherHistory = isSilent && isRecent(engine.network.otherHistoryAt[member])
+            report.members[member].hasOtherClusterID =
+                isSilent && isRecent(engine.network.senders.otherClusterAt[member])
+            report.members[member].hasOtherHistory = isSilent && isRecent(engine.network.senders.otherHistoryAt[member])
             let (keys, trouble) = engine.network.keys(of: ReplicaID(member), isHeard: report.members[member].isHeard)
             report.members[member].keys = keys
             report.members[member].keyTrouble = trouble
         }
         report.idleAt = engine.gateway.hasWaitingClients ? 0 : now
         report.note(stuck: board.stuck)
-        if engine.loss.isOldCopy { onOldCopy() }
+        if engine.disk.readmission.isOldCopy { onOldCopy() }
         board.put(report)
         observer.note(report, now: now)
     }

@@ -56,7 +56,9 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         let sealed = engine.tally.counters.ownBatches
         var due = engine.turn(now: now, wallClock: trm_realtime_nanoseconds() / 1_000)
         if let failure = engine.failure {
-            if engine.loss.isOldCopy || engine.core.fatal?.cause == .outgrown { reactor.options.onOldCopy() }
+            if engine.disk.readmission.isOldCopy || engine.core.fatal?.cause == .outgrown {
+                reactor.options.onOldCopy()
+            }
             let isMachine: Bool = neighbours.application.failure != nil || engine.states.failure != nil
             throw RuntimeError(isMachine ? .storage(.stateMachine) : .ended, failure.sentence)
         }
@@ -167,7 +169,7 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
         for request in requests { take(request) }
         engine.askForSnapshot(request: snapshotRequest)
         let images: [ImageErrand] = pursueErrands(now: now)
-        if let stranger = engine.network.strangers.takeNotice(now: now) {
+        if let stranger = engine.network.takeStranger(now: now) {
             reactor.observer.note(.unknownSender(stranger, engine.network.options))
         }
         if let change = engine.network.takePathChange(now: now) { reactor.observer.note(.pathChanged(change)) }
@@ -218,7 +220,8 @@ struct Shard<Device: ReactorDevice & ~Copyable>: ~Copyable {
     private mutating func finish(_ images: [ImageErrand], now: UInt64) {
         for errand in images {
             errand.note(
-                isWriting: engine.snapshots.inFlight != nil, failures: engine.snapshots.failures.report, now: now)
+                isWriting: engine.snapshots.taker.inFlight != nil, failures: engine.snapshots.taker.failures.report,
+                now: now)
             guard let file = engine.snapshotInMemory(from: errand.slot(executed: engine.core.executor.slot)),
                 let image = engine.log.device.image(of: file, reactor.options)
             else { continue }

@@ -89,7 +89,7 @@ public struct CounterSample {
         paceBytesPerSecond = engine.network.linkBytesPerSecond
         mtuBytes = UInt64(engine.network.mtuBytes)
         membersByUnicast = UInt64(engine.network.unicastMembers.nonzeroBitCount)
-        guard let last = engine.network.strangers.last else { return }
+        guard let last = engine.network.senders.strangers.last else { return }
         strangerAddress = UInt64(last.stranger.address.low) | (last.stranger.address.isV6 ? 1 << 32 : 0)
         strangerMember = UInt64(last.stranger.member.rawValue)
         strangerHeard = trm_realtime_nanoseconds() &- (trm_monotonic_nanoseconds() &- last.heardAt)

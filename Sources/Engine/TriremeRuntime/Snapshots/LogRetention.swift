@@ -3,7 +3,7 @@
 import TriremeCore
 import TriremeStorage
 
-struct LogRetention: ~Copyable {
+package struct LogRetention: ~Copyable {
     /// Batches and slots carried in one turn at most, so that receiving and voting go on meanwhile.
     private static var batchesPerTurn: Int { 16 }
     private static var slotsPerTurn: Int { 128 }
@@ -28,7 +28,7 @@ struct LogRetention: ~Copyable {
     /// The records that the core wants appended again.
     private var effects = Effects()
 
-    init(slots: Int) {
+    package init(slots: Int) {
         slotOffsets = SlotRing(capacity: slots, repeating: 0)
         slotsMaximum = slots * Limits.indexGrowthMaximum
     }

@@ -26,7 +26,7 @@ struct SnapshotRestorer: ~Copyable {
     private var isWaiting: Bool = false
 
     init(_ settings: EngineSettings, blockBytes: Int) {
-        (check, self.blockBytes) = (RestoreCheck(acceptsLoss: settings.acceptsLossyRestore), blockBytes)
+        (check, self.blockBytes) = (RestoreCheck(settings), blockBytes)
         memory = .allocate(byteCount: Int(Self.places) * blockBytes, alignment: Limits.pageBytes)
     }
 
@@ -93,7 +93,7 @@ struct SnapshotRestorer: ~Copyable {
     }
 
     private func finish(_ file: SnapshotFile, _ application: any Application) throws(EngineFailure) -> Step {
-        guard let written = file.digest, !(application is NoState) else { return .finished(warning: nil) }
+        guard let written = file.digest, check.hasState else { return .finished(warning: nil) }
         guard let restored = application.restoredDigest() else { return .fed(bytes: 0) }
         return .finished(warning: try check.check(restored: restored, written: written, slot: file.name.slot))
     }
