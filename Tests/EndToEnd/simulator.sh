@@ -14,7 +14,11 @@ expect() {
 
 expect 0 '"complete": true' "$TRIREME" explore --replicas 1 --json
 expect 0 "--crash-points" "$TRIREME" help simulate
-expect 0 "mix resting" "$TRIREME" simulate --mix all --seeds 1
+# A seed replays exactly, also where each reading of the real clock is a millisecond later than the last.
+hashes() { "$@" simulate --mix all --seed 300 --seeds 1 --hashes | grep -E '^300 [0-9a-f]+$'; }
+hashes "$TRIREME" >"$WORK/usual" || die "seed 300 fails in some mix"
+hashes faketime -m -f '+0 i0.001' "$TRIREME" | diff "$WORK/usual" - || die "a seed depends on the real clock"
+[ "$(wc -l <"$WORK/usual")" -ge 15 ] || die "not every mix has printed its hash"
 expect 64 "Usage: trireme simulate" "$TRIREME" simulate --seeds 0
 
 mkdir "$WORK/linked" "$WORK/alone"

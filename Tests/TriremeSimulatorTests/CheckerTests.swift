@@ -2,6 +2,7 @@
 import Testing
 import TriremeCore
 import TriremeSimulator
+import TriremeStateMachine
 
 @Suite struct CheckerTests {
     let queue = EventQueue()
@@ -24,7 +25,8 @@ import TriremeSimulator
     }
     func execute(_ lane: Int, _ sequence: UInt64, slot: UInt64, chain: UInt64, count: Int, by: ReplicaID) {
         ledger.executed(
-            batch(lane, sequence), UnsafeRawBufferPointer(start: nil, count: 0), slot: slot, timestamp: slot,
+            batch(lane, sequence), UnsafeRawBufferPointer(start: nil, count: 0),
+            at: OrderPosition(slot: slot, index: 0), timestamp: slot,
             chain: chain,
             count: count, by: by)
     }
@@ -121,7 +123,7 @@ import TriremeSimulator
             #expect(finding == "none")
             ledger.executed(
                 batch(0, sequence), UnsafeRawBufferPointer(start: nil, count: 0),
-                slot: sequence == 1 ? 1 : sequence + 1,
+                at: OrderPosition(slot: sequence == 1 ? 1 : sequence + 1, index: 0),
                 timestamp: timestamp, chain: sequence, count: Int(sequence - 1), by: one)
             time.check(ledger, DecidedEntries(referee: referee), now: 0)
         }
@@ -132,7 +134,8 @@ import TriremeSimulator
         for (sequence, ahead) in [(1, 1_000_000), (2, 2_000_000)] as [(UInt64, UInt64)] {
             #expect(finding == "none")
             ledger.executed(
-                batch(0, sequence), UnsafeRawBufferPointer(start: nil, count: 0), slot: sequence,
+                batch(0, sequence), UnsafeRawBufferPointer(start: nil, count: 0),
+                at: OrderPosition(slot: sequence, index: 0),
                 timestamp: time.truth(at: 0) + ahead, chain: sequence, count: Int(sequence - 1), by: one)
             time.check(ledger, DecidedEntries(referee: referee), now: 0)
         }

@@ -14,7 +14,7 @@ private final class Run {
 
     init(members: Int = 3, _ change: (inout Scenario) -> Void = { _ in }) throws {
         var scenario = Scenario(seed: 4, quorums: try .standard(members: members))
-        scenario.isUpgraded = true
+        (scenario.isUpgraded, scenario.selfRepair) = (true, nil)
         scenario.workload.intervalNanoseconds = 10 * ms
         (scenario.segments, scenario.segmentBytes, scenario.entryHistorySlots) = (16, 4 << 20, 65_536)
         scenario.batchIndexCapacity = 16_384

@@ -1,6 +1,7 @@
 // An engine that cheats: its cluster shares one order in memory, outside the simulated machines. It uses network and disk
 // as an engine does, so the world can be tried without one; and it can break each promise on demand.
 import TriremeCore
+import TriremeExecution
 import TriremeRuntime
 import TriremeSimulator
 import TriremeStorage
@@ -38,6 +39,7 @@ final class FakeParticipant: Participant {
     /// The buffers that the clients fill.
     let pool: BufferPool
     let gateway: ClientGateway
+    let host: StateMachineHost
     var sealedCommands = 0
     let memory: UnsafeMutableRawPointer
     let bufferBytes: Int
@@ -64,8 +66,10 @@ final class FakeParticipant: Participant {
         disk = SimulatedDisk(birth.image)
         pool = BufferPool(batchBytes: birth.scenario.batchBytes, own: 16, receive: 0, reserve: 0)
         // A fake has no window: what a breach loses is never executed.
-        gateway = birth.clients.connect(
-            to: birth.application, pool: pool, windowBatches: 1_024, servesReads: order.pretendsToServeReads)
+        var settings = birth.scenario.engineSettings(birth.replica, seed: birth.seed, incarnation: birth.incarnation)
+        (settings.windowBatches, settings.retainedBatches) = (1_024, 0)
+        let parts = birth.assemble(pool: pool, engine: settings, servesReads: order.pretendsToServeReads)
+        (gateway, host) = (parts.gateway, parts.host)
         bufferBytes = birth.scenario.batchBytes + 2 * Limits.pageBytes
         memory = .allocate(byteCount: bufferBytes * Self.buffers, alignment: Limits.pageBytes)
         memory.initializeMemory(as: UInt8.self, repeating: 0, count: bufferBytes * Self.buffers)
@@ -168,7 +172,7 @@ final class FakeParticipant: Participant {
             if order.breach == .silentOwner, commitIndex > 20 { isOwn = false }
             if order.breach == .falseAnswer, strange { isOwn = true }
             payload.withUnsafeBytes {
-                birth.application.apply(
+                host.apply(
                     item.batch, payload: $0.baseAddress!, slot: commitIndex, timestamp: commitIndex, isOwn: isOwn)
             }
         }

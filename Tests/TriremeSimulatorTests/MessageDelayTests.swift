@@ -28,7 +28,7 @@ import TriremeSimulator
     @Test func gatheredVotesComeAtTheNextHeartbeatAtTheLatest() throws {
         let row = MessageDelays.measure("n = 5", try .standard(members: 5), .classic, gathers: true)
         #expect(isAbout(row.fromSequencer, 2), "\(row)")
-        #expect(row.fromOthers.lowerBound >= 3 && (3.1..<3.4).contains(row.fromOthers.upperBound), "\(row)")
+        #expect(row.fromOthers.lowerBound >= 3 && (3.05..<3.4).contains(row.fromOthers.upperBound), "\(row)")
     }
     @Test func everyFormIsMeasured() {
         let names = MessageDelays.systems.map(\.name)

@@ -3,6 +3,7 @@ import Testing
 import TriremeCore
 import TriremeRuntime
 import TriremeSimulator
+import TriremeStateMachine
 
 @Suite struct ReadCheckerTests {
     let referee = Referee(seed: 1, queue: EventQueue())
@@ -21,7 +22,8 @@ import TriremeSimulator
                 lane: replica, generation: Generation(epoch: 1, counter: 1), sequence: slot, payloadBytes: 0,
                 payloadChecksum: 0, count: 0, stride: 16, digest: slot)
             ledger.executed(
-                batch, UnsafeRawBufferPointer(start: nil, count: 0), slot: slot, timestamp: slot, chain: slot,
+                batch, UnsafeRawBufferPointer(start: nil, count: 0), at: OrderPosition(slot: slot, index: 0),
+                timestamp: slot, chain: slot,
                 count: Int(slot) - 1, by: replica)
             entries.decided(Entry(Cut(epoch: 1)), slot: slot, by: replica)
         }

@@ -38,7 +38,7 @@ import TriremeSimulator
 @Suite struct MemoryFlipTests {
     @Test func aFlippedBatchIsExecutedNowhere() throws {
         var ended = 0
-        for seed in UInt64(1)...12 {
+        for seed in UInt64(1)...20 {
             var scenario = Scenario(seed: seed, quorums: try .standard(members: 3))
             scenario.faults = [.memoryFlip]
             scenario.faultIntervalNanoseconds = 10_000_000

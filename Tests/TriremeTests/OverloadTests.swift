@@ -63,11 +63,12 @@ private struct Sluggish: StateMachine {
     }
     private final class Found: Sendable { let error: Mutex<TriremeError?> = Mutex(nil) }
 
-    /// The reactor's clock is so many hours ahead when it answers.
+    /// The reactor answers after so many hours.
     @Test(arguments: [(0, 400), (3, 33)] as [(UInt64, Int)])
     func aThreadHasLessRoomAfterLateReplies(hours: UInt64, room: Int) throws {
         let hour: UInt64 = 3_600_000_000_000
-        let reactor: HandReactor = HandReactor(clock: { monotonicNanoseconds() + hours * hour })
+        var now: UInt64 = hour
+        let reactor: HandReactor = HandReactor(clock: { now })
         reactor.gateway.overload = Overload(refuseAfterNanoseconds: 2 * hour)
         var client: PortClient = PortClient(port: try #require(reactor.gateway.makePort(capacity: 400)), capacity: 400)
         defer { client.leave() }
@@ -76,6 +77,7 @@ private struct Sluggish: StateMachine {
         }
         reactor.turn()
         #expect(submit(100) == 100)
+        now += hours * hour + 1
         reactor.turn()
         client.collect { _, _ in }
         #expect(submit(1_000) == room)

@@ -113,7 +113,7 @@ import TriremeRuntime
             return all
         }
         func restore(_ bytes: [UInt8]) throws {
-            try host.beginRestore()
+            try host.beginRestore(slot: 0)
             for at in stride(from: 0, to: bytes.count, by: 101) {
                 let end = min(at + 101, bytes.count)
                 try bytes[at..<end].withUnsafeBytes { try host.restore($0, isLast: end == bytes.count) }
@@ -188,7 +188,7 @@ import TriremeRuntime
         let bench = Bench(partitions: 2, threads: 2)
         for _ in 0..<5 { bench.execute([[1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0]], isOwn: true) }
         #expect(bench.host.underWay == 5)
-        try bench.host.beginRestore()
+        try bench.host.beginRestore(slot: 0)
         #expect(bench.host.underWay == 0)
         bench.settle()
     }

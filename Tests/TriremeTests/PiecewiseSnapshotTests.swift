@@ -48,14 +48,14 @@ import TriremeRuntime
         #expect(from.stateDigest != digest)
         #expect(all.count == count + 8)
         let to = host(3)
-        try to.beginRestore()
+        try to.beginRestore(slot: 0)
         for at in stride(from: 0, to: all.count, by: 500) {
             let end = min(at + 500, all.count)
             try all[at..<end].withUnsafeBytes { try to.restore($0, isLast: end == all.count) }
         }
         #expect(to.stateDigest == digest)
         // Bytes that nobody asked for are an error.
-        try to.beginRestore()
+        try to.beginRestore(slot: 0)
         #expect(throws: SnapshotError.self) {
             try (all + [1]).withUnsafeBytes { try to.restore($0, isLast: true) }
         }

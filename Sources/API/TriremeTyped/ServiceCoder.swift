@@ -69,7 +69,7 @@ import TriremeWire
         return (try reply(outcome.reply, to: command), outcome.position)
     }
 
-    /// A Byzantine replica and the test kit pass refusals on as replies.
+    /// A Byzantine replica passes refusals on as replies.
     @usableFromInline package func reply(_ reply: [UInt8], to command: [UInt8]) throws(TriremeError) -> Service.Reply {
         guard !reply.isEmpty else { throw explain(TriremeError(.unfit), of: command) }
         if let notice = wires.reply.notice(in: reply) { throw TriremeError(.notice(notice)) }

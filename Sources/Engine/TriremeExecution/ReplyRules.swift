@@ -17,7 +17,8 @@ package final class ReplyRules: Sendable {
     private let quietUntil = Mutex(InlineArray<4, UInt64>(repeating: 0))
 
     package init(
-        maximumBytes: Int = Configuration.defaultMaximumReplyBytes, isStrict: Bool = true, budget: ReplyBudget? = nil,
+        maximumBytes: Int = Configuration.defaultMaximumReplyBytes, isStrict: Bool = true,
+        budget: ReplyBudget? = ReplyBudget(bytes: Configuration.defaultReplyBudgetMebibytes << 20),
         tell: @escaping @Sendable (LogLine) -> Void = { _ in }
     ) {
         self.maximumBytes = maximumBytes

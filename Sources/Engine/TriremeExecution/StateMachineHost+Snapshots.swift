@@ -6,6 +6,7 @@ import TriremeWire
 extension StateMachineHost {
     package func beginSnapshot() throws {
         try latch.check()
+        observe?(.snapshot)
         snapshot.begin(afterDigest: digestQueue.lastNumber, hasEnvelopes: hasEnvelopes, hasHolds: hasHolds, handOver)
     }
     private func handOver(_ work: ExecutionJob.Work) -> Bool {
@@ -19,10 +20,15 @@ extension StateMachineHost {
     }
     package func continueSnapshot(into memory: UnsafeMutableRawBufferPointer) throws -> (bytes: Int, isFinished: Bool) {
         guard !awaitsSnapshot else { return (0, false) }
-        let piece = try snapshot.take(into: memory, handOver)
-        // The state of a machine that has failed must not become durable ◆.
-        try latch.check()
-        return piece
+        do {
+            let piece = try snapshot.take(into: memory, handOver)
+            // The state of a machine that has failed must not become durable ◆.
+            try latch.check()
+            return piece
+        } catch {
+            observe?(.snapshotFailed(error))
+            throw error
+        }
     }
     package func endSnapshot() { snapshot.end(handOver) }
 
@@ -44,11 +50,10 @@ extension StateMachineHost {
     /// The next snapshot founds a new cluster, and its slots after this one may differ from those that this cluster has decided.
     package func endEra(after slot: UInt64) { feeds.endEra(after: slot) }
 
-    /// For a snapshot of this cluster that has the journals. With any other the feeds need the slot.
-    package func beginRestore() throws { try beginRestore(slot: 0) }
     package func beginRestore(slot: UInt64) throws {
         drain()
         try latch.check()
+        observe?(.restore(slot: slot))
         digestQueue.removeAll()
         nextPlace = .none
         try snapshot.beginRestore(slot: slot, hasEnvelopes: hasEnvelopes, hasHolds: hasHolds)
@@ -56,6 +61,7 @@ extension StateMachineHost {
     package func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) throws {
         try reportingFailure { try textKeys.during { try snapshot.restore(piece, isLast: isLast) } }
         if snapshot.takeWhole() { noteWholeState() }
+        observe?(.restored(isWhole: isLast))
     }
     package func isRestoringBeside(waits: Bool) throws -> Bool {
         let isBusy = try reportingFailure { try snapshot.files?.isBusy(waits: waits) ?? false }

@@ -2,44 +2,17 @@
 // batches to a crew of threads.
 import CTrireme
 import Glibc
-import TriremeConfiguration
 import TriremeCore
 import TriremeRuntime
 import TriremeStateMachine
 import TriremeWire
-
-/// How a host may use threads.
-package struct ExecutionSettings {
-    package var choice: ExecutionChoice
-    /// Processors to pin them to.
-    package var cpus: [Int] = []
-    package var idle = ExecutionIdle()
-    /// How the threads' names begin.
-    package var threadPrefix: String = "trireme"
-    /// Wakes the reactor.
-    package var wake: @Sendable () -> Void = {}
-    /// No thread is started: whoever owns the host has the workers take steps (``StateMachineHost/step(worker:)``), as a simulation does.
-    package var isDriven = false
-    /// Whether other threads may write and digest copies of a large state.
-    package var worksBeside = false
-    package var replies = ReplyRules()
-    package var calls = CallNotes()
-    package var feeds = FeedSettings()
-    package var schemas = SchemaSettings()
-    /// Whoever owns the host binds it to each thread that calls the host, and to that of `files`.
-    package var failure: FailureLatch = FailureLatch()
-    /// Where the state machine's ``StateFiles`` go.
-    package var files: SnapshotFiles?
-    /// The host sets it.
-    var textKeys: TextKeyRule = TextKeyRule { _ in }
-    package init(_ choice: ExecutionChoice) { self.choice = choice }
-}
 
 /// Hands batches to a state machine and the replies to own ones to the gateway.
 package final class StateMachineHost: Application {
     let state: StateMachines
     private let sink: any ReplySink
     private let settings: ExecutionSettings
+    let observe: ((HostStep) -> Void)?
     @exclusivity(unchecked) private var choice: ExecutionChoice
     /// Executes several partitions, or beside this thread; `nil`: this thread executes the one that there is.
     @exclusivity(unchecked) var crew: ExecutionCrew?
@@ -66,7 +39,6 @@ package final class StateMachineHost: Application {
     @exclusivity(unchecked) private var handedBatches = 0
     /// The batch before which this thread fires many timers, some in each turn. Nothing may see the state meanwhile ◆.
     @exclusivity(unchecked) private var firing: ExecutionJob?
-    /// A timer was due, and the cluster version has none. The log says so once.
     /// Batches that the crew is done with and the engine does not know of yet.
     @exclusivity(unchecked) private var executed = 0
     /// The place of the next command, if that is in the same slot as the last.
@@ -93,7 +65,7 @@ package final class StateMachineHost: Application {
         var settings = settings
         settings.textKeys = TextKeyRule { [tell = settings.schemas.tell] in tell(.warning($0)) }
         (self.settings, textKeys) = (settings, settings.textKeys)
-        choice = settings.choice
+        (choice, observe) = (settings.choice, settings.observe)
         rules = settings.replies
         feeds = Feeds(settings.feeds)
         schemas = SchemaWarden(state, settings.schemas)
@@ -101,7 +73,7 @@ package final class StateMachineHost: Application {
         settings.files?.isReportedDamaged = { [latch = settings.failure] in latch.failure?.isDamage }
         replies = ReplyWriter(maximumBytes: rules.maximumBytes, budget: rules.budget)
         record = settings.calls.record(ofThread: 0)
-        digests = StateDigests(state, usesThreads: settings.worksBeside)
+        digests = StateDigests(state, settings)
         digestQueue = DigestQueue(digests)
         snapshot = SnapshotAssembler(
             state, envelopes, feeds, schemas, digests, record, settings)
@@ -129,14 +101,6 @@ package final class StateMachineHost: Application {
 
     // MARK: Execution
 
-    package func apply(
-        _ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool
-    ) {
-        if !execute(batch, payload: payload, slot: slot, timestamp: timestamp, isOwn: isOwn) {
-            drain()
-            executed = 0
-        }
-    }
     package func execute(
         _ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool
     ) -> Bool {
@@ -155,9 +119,14 @@ package final class StateMachineHost: Application {
         _ batch: BatchDescriptor, _ payload: UnsafeRawBufferPointer, _ slot: UInt64, _ timestamp: UInt64, isOwn: Bool
     ) -> Bool {
         precondition(!isFiring, "a batch came while the timers before the last one fired")
+        let index = slot == nextPlace.slot ? nextPlace.index : 0
+        observe?(
+            .batch(
+                batch, payload: payload, at: OrderPosition(slot: slot, index: index), timestamp: timestamp, isOwn: isOwn
+            ))
         // The batch then stays handed over for good.
         guard !latch.isSet else { return false }
-        let index = slot == nextPlace.slot ? nextPlace.index : 0
+        defer { observe?(.batchTaken) }
         // Timers fire before a batch without commands too, and a read's place must tell their events from the next batch's ◆.
         nextPlace = OrderPosition(slot: slot, index: index &+ max(batch.count, hasHolds ? 1 : 0))
         var job = ExecutionJob(
@@ -236,6 +205,7 @@ package final class StateMachineHost: Application {
     }
 
     package func answer(_ reads: ReadBatch, to answers: any AnswerSink) {
+        observe?(.reads(reads))
         guard !latch.isSet else { return }
         var call = MachineCall(.answer)
         call.slot = reads.slot
@@ -270,6 +240,7 @@ package final class StateMachineHost: Application {
         replies.events.removeAll()
         if since > 0 { account(commands: reads.count, since: since) }
         let expiresAt = replies.expiresAt
+        observe?(.answered(expiresAt: expiresAt))
         replies.withBytes { answers.answered(replies: $0, expiresAt: expiresAt) }
         replies.removeAll()
     }
@@ -293,9 +264,10 @@ package final class StateMachineHost: Application {
         }
     }
     package func takeExecuted() -> Int {
+        observe?(.collecting)
         if crew != nil { collect() } else if isFiring { goOnFiring() }
-        defer { executed = 0 }
-        return executed
+        observe?(.collected)
+        return exchange(&executed, with: 0)
     }
     /// Takes back what the crew is done with, and answers the clients.
     func collect() {
@@ -304,6 +276,7 @@ package final class StateMachineHost: Application {
             crew.take { job, replies, expiresAt, events in
                 if job.isReads {
                     readJobs -= 1
+                    observe?(.answered(expiresAt: expiresAt))
                     answers?.answered(replies: replies, expiresAt: expiresAt)
                     return
                 }
@@ -363,6 +336,7 @@ package final class StateMachineHost: Application {
     package var sessionDigest: UInt64 { envelopes.digest }
 
     package func beginDigest() -> TimedDigest? {
+        observe?(.digestAsked)
         let number = digestQueue.takeNumber()
         if let crew, crew.threads > 0, crew.taken < crew.given || !digestQueue.isNextQuick || settings.files != nil {
             give(ExecutionJob(work: .digest(number: number), call: MachineCall(.digest)), to: crew)
@@ -375,7 +349,9 @@ package final class StateMachineHost: Application {
     }
     package func takeDigest() -> TimedDigest? {
         collect()
-        return digestQueue.take()
+        let digest: TimedDigest? = digestQueue.take()
+        if let digest { observe?(.digestGiven(digest.value)) }
+        return digest
     }
     package var isDigesting: Bool { digests.isRunning() }
     package func restoredDigest() -> UInt64? {
@@ -384,7 +360,10 @@ package final class StateMachineHost: Application {
         drain()
         return takeDigest()?.value
     }
-    package func use(version: UInt16) { schemas.raisedVersion = Int(version) }
+    package func use(version: UInt16) {
+        observe?(.version(Int(version)))
+        schemas.raisedVersion = Int(version)
+    }
     package func use(history: ClusterHistory) { feeds.use(history) }
     package func use(level: UInt8) {
         (hasEnvelopes, hasHolds) = (level >= Versions.envelopeLevel, level >= Versions.feedLevel)
@@ -444,11 +423,11 @@ package final class StateMachineHost: Application {
     package var nextTurnAt: UInt64 {
         if isFiring { return 0 }
         if snapshot.isBeside {
-            return trm_monotonic_nanoseconds() + SnapshotStream.pollNanoseconds
+            return settings.clock() + SnapshotStream.pollNanoseconds
         }
         let tidyAt = underWay == 0 ? state.tidying?.nextTurnAt ?? .max : .max
         guard feeds.wantsTurns else { return tidyAt }
-        return min(tidyAt, trm_monotonic_nanoseconds() + FeedDownload.pauseNanoseconds)
+        return min(tidyAt, settings.clock() + FeedDownload.pauseNanoseconds)
     }
     package func end() {
         feeds.keeper?.close()

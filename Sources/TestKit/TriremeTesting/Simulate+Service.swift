@@ -64,7 +64,8 @@ extension SimulatedSession where State: ReplicatedService {
     {
         let coder = ServiceCoder<State>.checked
         let bytes = coder.wires.command.encode(command)
-        return send(bytes: bytes, deadline: deadline) { try coder.reply($0, to: bytes) }
+        return send(
+            bytes: bytes, deadline: deadline, explain: { coder.explain($0, of: bytes) }, decode: coder.decode(reply:))
     }
 }
 
@@ -95,7 +96,11 @@ extension SimulatedCluster where State: ReplicatedService {
     ) throws -> State.Answer {
         let coder = ServiceCoder<State>.checked
         let bytes = coder.wires.query.encode(query)
-        return try coder.answer(answer(bytes, strength, at: member), to: bytes)
+        do {
+            return try coder.answer(answer(bytes, strength, at: member), to: bytes)
+        } catch let error as TriremeError {
+            throw coder.explain(error, ofQuery: bytes)
+        }
     }
     /// All events so far, in their order and each once.
     public var events: [State.Event] {

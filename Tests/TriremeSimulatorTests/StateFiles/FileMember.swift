@@ -46,18 +46,19 @@ final class FileMember {
         let pool = BufferPool(
             batchBytes: settings.batchBytes, own: settings.ownBuffers, receive: settings.receiveBuffers,
             reserve: EngineSettings.reserveBuffers)
-        let gateway = ClientGateway(pool: pool, windowBatches: settings.inFlightMaximum, wake: {}, clock: { 0 })
         let tables = (0..<Self.partitions).map { _ in
             Tables(on: disk, paddingBytes: 20_000, mistake: mistake, version: version)
         }
         var execution = ExecutionSettings(
             ExecutionChoice(.partitions, partitions: Self.partitions, processors: Self.partitions))
-        (execution.isDriven, execution.failure) = (true, latch)
+        (execution.isDriven, execution.failure, execution.clock) = (true, latch, { 0 })
         execution.files = SnapshotFiles(
             FileStore(on: disk, blockBytes: scenario.logOptions.snapshotBlockBytes), changing: threads[0],
             reading: threads[1])
-        let host = StateMachineHost(
-            StateMachines(partitions: Self.partitions) { tables[$0] }, sink: gateway, execution: execution)
+        let parts = ReplicaParts(
+            StateMachines(partitions: Self.partitions) { tables[$0] }, pool: pool, engine: settings,
+            execution: execution)
+        let (gateway, host) = (parts.gateway, parts.host)
         let engine = try latch.during {
             try Engine.open(
                 settings, network: SimulatedNetwork(endpoint), pool: pool, application: host, gateway: gateway

@@ -24,14 +24,15 @@ final class StateDigests: @unchecked Sendable {
     }
     private let machines: [AnyStateMachine]
     private let usesThreads: Bool
+    private let clock: () -> UInt64
     private let shared: Mutex<Shared>
     private let lastBytes: Atomic<UInt64> = Atomic(0)
 
     /// Of the state, by the last partition that another thread has digested: by its tables' counts, or by the time that it took.
     var estimatedBytes: UInt64 { lastBytes.load(ordering: .relaxed) * UInt64(machines.count) }
 
-    init(_ state: StateMachines, usesThreads: Bool) {
-        (machines, self.usesThreads) = (state.machines, usesThreads)
+    init(_ state: StateMachines, _ settings: ExecutionSettings) {
+        (machines, usesThreads, clock) = (state.machines, settings.worksBeside, settings.clock)
         shared = Mutex(Shared(costs: state.machines.map { _ in 0 }))
     }
 
@@ -54,8 +55,8 @@ final class StateDigests: @unchecked Sendable {
     func computeHere() -> UInt64 { machines.indices.reduce(0) { $0 &+ digest(of: $1, notesCost: usesThreads).value } }
 
     private func digest(of partition: Int, notesCost: Bool) -> TimedDigest {
-        let since = trm_monotonic_nanoseconds()
-        let digest = TimedDigest(machines[partition].digest, nanoseconds: trm_monotonic_nanoseconds() &- since)
+        let since = clock()
+        let digest = TimedDigest(machines[partition].digest, nanoseconds: clock() &- since)
         if notesCost { shared.withLock { $0.costs[partition] = digest.nanoseconds } }
         return digest
     }

@@ -150,7 +150,7 @@ extension World {
 
     func checkWitness(_ node: Node, _ participant: any Participant) {
         referee.demand(
-            participant.ownSnapshots == 0 && node.application?.count == 0 && node.application?.restores == 0,
+            participant.ownSnapshots == 0 && node.recording?.count == 0 && node.recording?.restores == 0,
             "replica \(node.replica) is a witness, and executes commands or writes a snapshot of its own")
     }
 

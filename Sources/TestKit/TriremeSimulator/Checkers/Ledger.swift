@@ -1,5 +1,6 @@
 // The one order in which commands are executed, as the first replica to get there showed it; all others are held to it.
 import TriremeCore
+import TriremeStateMachine
 
 /// The execution order of the whole cluster. It is never cut back: what one replica executed, every replica executes at
 /// that place, whatever crashes.
@@ -9,7 +10,7 @@ package final class Ledger {
         package var slot: UInt64
         package var timestamp: UInt64
         package var payloadHash: UInt64
-        /// Chained over all items up to this one: also the state machine's digest.
+        /// Chained over all items up to this one.
         package var chain: UInt64
     }
     private let referee: Referee
@@ -34,9 +35,11 @@ package final class Ledger {
 
     /// `replica`, which has executed `count` batches, executes one more.
     package func executed(
-        _ batch: BatchDescriptor, _ payload: UnsafeRawBufferPointer, slot: UInt64, timestamp: UInt64, chain: UInt64,
+        _ batch: BatchDescriptor, _ payload: UnsafeRawBufferPointer, at place: OrderPosition, timestamp: UInt64,
+        chain: UInt64,
         count: Int, by replica: ReplicaID
     ) {
+        let slot: UInt64 = place.slot
         let item = Item(batch: batch, slot: slot, timestamp: timestamp, payloadHash: hashed(payload), chain: chain)
         guard count <= items.count else {
             referee.report("replica \(replica) executes \(Self.describe(item)) after batches that nobody executed")
@@ -63,7 +66,7 @@ package final class Ledger {
         items.append(item)
         firstBy.append(replica)
         guard !isOfCallers(batch, payload) else { return }
-        commands.executed(payload, batch: batch, slot: slot, by: replica, referee: referee)
+        commands.executed(payload, batch: batch, item: count, at: place, by: replica, referee: referee)
     }
 
     func isOfCallers(_ batch: BatchDescriptor, _ payload: UnsafeRawBufferPointer) -> Bool {

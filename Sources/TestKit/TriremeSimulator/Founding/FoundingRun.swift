@@ -164,10 +164,7 @@ package final class FoundingRun {
 
     private func start(_ machine: FoundingMachine) {
         do {
-            try machine.start(in: scenario, on: wire, seed: random.next()) {
-                $0.sightingNanoseconds = 25_000_000
-                change(&$0)
-            }
+            try machine.start(in: scenario, on: wire, seed: random.next(), change: change)
             wake(machine, after: 0)
         } catch {
             referee.report("replica \(machine.replica) refuses to start: \(error)")

@@ -29,9 +29,9 @@ struct LastingLoad {
     /// Whether a member has executed all that any member had so long ago, or when the load began. A witness only learns the slots.
     func hasReached(_ node: Node, within nanoseconds: UInt64) -> Bool {
         precondition(!lengths.isEmpty, "the load has not begun")
-        guard let application = node.application else { return false }
+        guard let recording = node.recording else { return false }
         let then = lengths[max(0, lengths.count - 1 - Int(nanoseconds / intervalNanoseconds))]
-        return node.isWitness ? node.commitIndex >= then.slots : application.count >= then.batches
+        return node.isWitness ? node.commitIndex >= then.slots : recording.count >= then.batches
     }
 
     /// The 90th percentile of the answers in the last so many nanoseconds; `nil` if they are fewer than half of the commands.

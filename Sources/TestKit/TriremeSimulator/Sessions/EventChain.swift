@@ -1,8 +1,8 @@
-// The state machine of the retrying mix: a hash over its commands, timers and ended sessions. It shows each of them to the checker.
+// The part of a simulated state that callers change: a hash over its commands, timers and ended sessions. It shows each of them to the checker.
 import TriremeCore
 import TriremeStateMachine
 
-struct EventChain: PartitionedStateMachine {
+struct EventChain {
     /// The digest's lower bits count the events, so that the sum over all partitions tells how far a replica is.
     static let countMask: UInt64 = 0xFF_FFFF
 
@@ -21,41 +21,15 @@ struct EventChain: PartitionedStateMachine {
         self.place = place
     }
 
-    /// One of the callers' commands in eight stops all partitions.
-    static func partition(of command: borrowing RawSpan) -> Int? {
-        let id = number(of: command) ?? 0
-        return id % 8 == 7 ? nil : id
-    }
-    private static func number(of command: borrowing RawSpan) -> Int? {
+    /// `nil` for a plain client's command.
+    static func number(of command: borrowing RawSpan) -> Int? {
         command.withUnsafeBytes { SessionBook.number(of: $0) }
     }
 
-    mutating func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
-        var (commands, index) = (batch.commands, 0)
-        let timestamp = batch.timestamp
-        while let command = commands.next() {
-            replies.write(execute(command, batch.context(of: index), timestamp))
-            if let event = emit(slot: batch.context(of: index).position.slot, time: timestamp) {
-                replies.emit(event.span.bytes, of: index, in: batch)
-            }
-            index += 1
-        }
-    }
-    static func apply(
-        _ batch: borrowing CommandBatch, to partitions: borrowing Partitions<EventChain>, replies: inout ReplyWriter
-    ) {
-        var (commands, index) = (batch.commands, 0)
-        let timestamp = batch.timestamp
-        while let command = commands.next() {
-            replies.write(
-                partitions[for: number(of: command) ?? 0].execute(command, batch.context(of: index), timestamp))
-            index += 1
-        }
-    }
-    private mutating func execute(_ bytes: borrowing RawSpan, _ context: CommandContext, _ timestamp: UInt64) -> [UInt8]
-    {
+    /// Returns the reply; `nil` for a plain client's command.
+    mutating func execute(_ bytes: borrowing RawSpan, _ context: CommandContext, _ timestamp: UInt64) -> [UInt8]? {
         book.referee.demand(timers.next ?? .max > timestamp, "replica \(replica) executes a command before a due timer")
-        guard let id = Self.number(of: bytes) else { return [] }
+        guard let id = Self.number(of: bytes) else { return nil }
         guard id < book.commands.count, bytes.withUnsafeBytes({ Array($0) }) == book.commands[id].bytes else {
             book.referee.report("replica \(replica) executes \(bytes.byteCount) bytes that no caller has submitted")
             return []
@@ -72,7 +46,7 @@ struct EventChain: PartitionedStateMachine {
         while let id = timers.takeDue(at: moment.timestamp) { note(.fired(timer: id, moment), id) }
         if let event = emit(slot: moment.slot, time: moment.timestamp) { events.emit(event) }
     }
-    private mutating func emit(slot: UInt64, time: UInt64) -> [UInt8]? {
+    mutating func emit(slot: UInt64, time: UInt64) -> [UInt8]? {
         guard let all = book.emitted else { return nil }
         emitted += 1
         return all.emit(emitted - 1, slot: slot, time: time, by: replica)

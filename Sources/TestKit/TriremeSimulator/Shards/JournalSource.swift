@@ -18,7 +18,7 @@ final class JournalSource {
     private(set) var passed: UInt64 = 0
     private var place: FeedPlace
     /// It ends with its replica's incarnation.
-    private weak var execution: SessionExecution?
+    private weak var execution: SimulatedExecution?
     private var reader: JournalReader?
 
     init(_ shard: SimulatedShard, after position: FeedPosition?, at replica: Int, now: UInt64) {
@@ -30,12 +30,12 @@ final class JournalSource {
     func move(to replica: Int, now: UInt64) {
         (self.replica, heardAt) = (replica, now)
         execution = shard.execution(at: replica)
-        reader = execution?.feedBoard.reader(of: .events, after: place)
+        reader = execution?.feedBoard?.reader(of: .events, after: place)
     }
 
     func next(now: UInt64) -> Step {
-        guard let execution, let reader else { return .down }
-        let (step, time) = execution.feedBoard.next(of: reader)
+        guard let board = execution?.feedBoard, let reader else { return .down }
+        let (step, time) = board.next(of: reader)
         switch step {
         case .entry(let entry, let value):
             (place, heardAt) = (entry.place, now)

@@ -33,7 +33,9 @@ final class SimulatedShard {
     }
 
     /// `nil` while that replica is down.
-    func execution(at replica: Int) -> SessionExecution? { world.nodes[replica].execution as? SessionExecution }
+    func execution(at replica: Int) -> SimulatedExecution? {
+        world.nodes[replica].isWitness ? nil : world.nodes[replica].execution
+    }
 
     /// Returns whether the replica has taken it.
     func orderEmptyBatch(at replica: Int, now: UInt64) -> Bool {
@@ -43,7 +45,7 @@ final class SimulatedShard {
     }
     /// Submits one command at a replica that runs.
     func submitCommand(now: UInt64) {
-        guard let node = world.nodes.first(where: { $0.execution != nil }) else { return }
+        guard let node = world.nodes.first(where: { $0.execution != nil && !$0.isWitness }) else { return }
         _ = node.clients?.offer(1)
         wake(node, now: now)
     }

@@ -2,13 +2,14 @@
 import TriremeCore
 import TriremeRuntime
 
-final class SteadyLoad: Gateway, Application {
+final class SteadyLoad: NoState, Gateway {
     /// The batches that the clients still submit, and the payload of each.
     var batchesLeft: Int = 0
     var payloadBytes: Int = Limits.batchBytesMaximum - Limits.headerBytes
     /// The payload of the own batches that were executed.
     var answeredBytes: Int = 0
-    var hasSubscribers: Bool = false
+    var isFollowed: Bool = false
+    override var hasSubscribers: Bool { isFollowed }
     /// The replica's clock.
     var now: UInt64 = 0
     /// When the oldest command came that is not sealed yet, and the time between two. They come whether or not earlier ones are answered.
@@ -20,7 +21,8 @@ final class SteadyLoad: Gateway, Application {
     private var nextPieceAt: UInt64 = 0
     var commandsPerSecond: Double = .infinity
     private var nextBatchAt: UInt64 = 0
-    private(set) var stateDigest: UInt64 = 0
+    private var digest: UInt64 = 0
+    override var stateDigest: UInt64 { digest }
     private let snapshotBytes: Int
     private var snapshot: (digest: UInt64, offset: Int) = (0, 0)
     private var isFirstPiece: Bool = false
@@ -54,20 +56,22 @@ final class SteadyLoad: Gateway, Application {
     /// How long the oldest unanswered command has waited.
     var waitedNanoseconds: UInt64 { now - (sealed.first ?? pendingSince ?? now) }
 
-    func apply(_ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool) {
-        stateDigest = mixed(stateDigest, batch.digest)
+    override func execute(
+        _ batch: BatchDescriptor, payload: UnsafeRawPointer, slot: UInt64, timestamp: UInt64, isOwn: Bool
+    ) -> Bool {
+        digest = mixed(digest, batch.digest)
         nextBatchAt = now + UInt64(Double(batch.count) * 1e9 / commandsPerSecond)
-        guard isOwn else { return }
+        guard isOwn else { return true }
         answeredBytes += Int(batch.payloadBytes)
         latencies += sealed.prefix(Int(batch.count)).map { now - $0 }
         sealed.removeFirst(min(sealed.count, Int(batch.count)))
+        return true
     }
-    var hasRoom: Bool { now >= nextBatchAt }
-    var nextTurnAt: UInt64 { hasRoom ? .max : nextBatchAt }
-    func skipOwn(batches count: Int) {}
+    override var hasRoom: Bool { now >= nextBatchAt }
+    override var nextTurnAt: UInt64 { hasRoom ? .max : nextBatchAt }
 
-    func beginSnapshot() { snapshot = (stateDigest, 0) }
-    func continueSnapshot(into memory: UnsafeMutableRawBufferPointer) -> (bytes: Int, isFinished: Bool) {
+    override func beginSnapshot() { snapshot = (stateDigest, 0) }
+    override func continueSnapshot(into memory: UnsafeMutableRawBufferPointer) -> (bytes: Int, isFinished: Bool) {
         guard !awaitsSnapshot else { return (0, false) }
         let count = min(memory.count, snapshotBytes - snapshot.offset)
         nextPieceAt = now + UInt64(Double(count) * 1e9 / snapshotBytesPerSecond)
@@ -76,11 +80,9 @@ final class SteadyLoad: Gateway, Application {
         snapshot.offset += count
         return (count, snapshot.offset == snapshotBytes)
     }
-    var awaitsSnapshot: Bool { now < nextPieceAt }
-    func endSnapshot() {}
-    var snapshotBacklogBytes: Int { 0 }
-    func beginRestore() { isFirstPiece = true }
-    func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) {
-        if exchange(&isFirstPiece, with: false) { stateDigest = piece.loadUnaligned(as: UInt64.self) }
+    override var awaitsSnapshot: Bool { now < nextPieceAt }
+    override func beginRestore(slot: UInt64) { isFirstPiece = true }
+    override func restore(_ piece: UnsafeRawBufferPointer, isLast: Bool) {
+        if exchange(&isFirstPiece, with: false) { digest = piece.loadUnaligned(as: UInt64.self) }
     }
 }

@@ -139,7 +139,7 @@ package final class SwitchedCluster {
         members[id].load.commandsPerSecond = rate
     }
     package func setDisk(of id: Int, isFull: Bool) { members[id].disk!.lacksRoom = isFull }
-    package func subscribe(at id: Int) { members[id].load.hasSubscribers = true }
+    package func subscribe(at id: Int) { members[id].load.isFollowed = true }
 
     /// Loses the datagrams for which `rule` holds. It gets the kind, the sender and the receiver. All packets of batches count as fragments.
     package func drop(where rule: ((DatagramKind, Int, Int) -> Bool)?) {

@@ -20,7 +20,7 @@ package struct SimulatedBank: StreamableService {
     }
     // Its types have an encoding, which every run relies on.
     // swift-format-ignore: NeverUseForceTry
-    static let wires: ServiceWires<SimulatedBank> = try! ServiceWires()
+    package static let wires: ServiceWires<SimulatedBank> = try! ServiceWires()
     static var numbers: Range<Int> { 0..<9 }
 
     package var accounts: [Int: Account] = [:]

@@ -10,6 +10,9 @@ package final class CommandBook {
         var length: UInt16
         /// Its place among all executed commands.
         var number: Int?
+        /// Its batch's place in the ``Ledger``, and the position that its client has to be told.
+        var item: Int = 0
+        var position: OrderPosition = .none
         var isExecuted: Bool { number != nil }
         var isAcknowledged = false
         /// It was refused, and is not submitted again yet.
@@ -112,8 +115,10 @@ package final class CommandBook {
 
     /// The batch is new in the common order: each of its commands is executed, for the first time.
     func executed(
-        _ payload: UnsafeRawBufferPointer, batch: BatchDescriptor, slot: UInt64, by replica: ReplicaID, referee: Referee
+        _ payload: UnsafeRawBufferPointer, batch: BatchDescriptor, item: Int, at first: OrderPosition,
+        by replica: ReplicaID, referee: Referee
     ) {
+        var position: OrderPosition = first
         let whole = Self.forEach(payload, count: Int(batch.count), stride: Int(batch.stride)) { bytes in
             guard let id = read(bytes) else {
                 referee.report("replica \(replica) executes in batch \(batch.name) a command that nobody submitted")
@@ -126,8 +131,9 @@ package final class CommandBook {
                 commands[id].origin == batch.lane,
                 "command \(id) of replica \(commands[id].origin) is in lane \(batch.lane)")
             referee.demand(!commands[id].isRefused, "replica \(replica) executes command \(id), which was refused")
-            commands[id].number = order.count
-            order.append((Int32(id), slot))
+            (commands[id].number, commands[id].item, commands[id].position) = (order.count, item, position)
+            position = OrderPosition(slot: first.slot, index: position.index + 1)
+            order.append((Int32(id), first.slot))
             executedCount += 1
         }
         referee.demand(whole, "replica \(replica) executes batch \(batch.name), whose bytes are not its commands")
@@ -159,20 +165,17 @@ package final class CommandBook {
 
     /// A port has taken the command.
     func submitted(_ id: Int) { commands[id].isRefused = false }
-    func acknowledge(_ id: Int, _ reply: CommandReply, by replica: ReplicaID, referee: Referee) {
+    func acknowledge(_ id: Int, _ reply: CommandReply, number: Int, by replica: ReplicaID, referee: Referee) {
         referee.demand(!commands[id].isAcknowledged, "replica \(replica) answers command \(id) twice")
         commands[id].isAcknowledged = true
         acknowledgedCount += 1
         replies.append(
-            Reply(command: id, time: clock?.now ?? 0, output: reply.output, slot: reply.slot, number: reply.number))
+            Reply(command: id, time: clock?.now ?? 0, output: reply.output, slot: reply.slot, number: number))
     }
-    /// A position is a slot, and how many commands of that slot came before. So no two commands have the same.
+    /// A position is a slot, and how many places of that slot came before. So no two commands have the same.
     func check(_ place: OrderPosition, of id: Int, by replica: ReplicaID, referee: Referee) {
-        let number = commands[id].number ?? -1
-        let first = number - Int(place.index)
         referee.demand(
-            first >= 0 && order[number].slot == place.slot && order[first].slot == place.slot
-                && (first == 0 || order[first - 1].slot < place.slot),
+            commands[id].isExecuted && commands[id].position == place,
             "replica \(replica) gives command \(id) position \(place.slot).\(place.index), which is not its place in the order"
         )
     }

@@ -1,4 +1,5 @@
 // What a simulated read asks and what it is answered, and how both are encoded for the way through the gateway.
+import TriremeStateMachine
 
 struct ReadQuery {
     /// Its number in the ``ReadBook``.
@@ -43,19 +44,14 @@ package struct ReadAnswer: BitwiseCopyable {
 }
 
 extension ReadAnswer {
-    private static let bytes = MemoryLayout<Self>.stride
+    private static let bytes = MemoryLayout<Self>.size
 
     init?(_ bytes: UnsafeRawBufferPointer) {
         guard bytes.count == Self.bytes else { return nil }
         self = bytes.loadUnaligned(as: Self.self)
     }
-    /// As an `AnswerSink` takes it.
-    func append(to replies: inout [UInt8]) {
-        let start = replies.count
-        replies.append(contentsOf: repeatElement(0, count: 4 + Self.bytes))
-        replies.withUnsafeMutableBytes {
-            $0.storeBytes(of: UInt32(Self.bytes).littleEndian, toByteOffset: start, as: UInt32.self)
-            $0.storeBytes(of: self, toByteOffset: start + 4, as: Self.self)
-        }
+    func write(to replies: inout ReplyWriter) {
+        replies.expires(at: expiresAt)
+        replies.write(withUnsafeBytes(of: self) { Array($0) })
     }
 }

@@ -114,19 +114,18 @@ final class SimulatedClient {
     private func take(_ outcome: CommandOutcome, at place: OrderPosition, ofCommand id: Int, steps: ProcessSteps?) {
         switch outcome {
         case .executed(let bytes):
-            guard let reply = CommandReply(bytes), ledger.items.indices.contains(reply.item) else {
-                return referee.report("replica \(replica) answers command \(id) with bytes that are not a reply")
+            guard let reply = CommandReply(bytes), reply.command == id, let number = book.commands[id].number else {
+                return referee.report("replica \(replica) answers command \(id) with bytes that are not its reply")
             }
-            let item = ledger.items[reply.item]
+            let item = ledger.items[book.commands[id].item]
             steps?.replied(inSlot: place.slot, batch: item.batch)
-            if reply.item != answeredItem {
-                answeredItem = reply.item
+            if exchange(&answeredItem, with: book.commands[id].item) != answeredItem {
                 answeredBatches += 1
                 ledger.images?.answered(item.batch, slot: item.slot, copies: copies, by: replica)
             }
-            book.acknowledge(id, reply, by: replica, referee: referee)
+            book.acknowledge(id, reply, number: number, by: replica, referee: referee)
             book.check(place, of: id, by: replica, referee: referee)
-            reads.show(ReadBook.Sighting(slot: place.slot, commands: reply.number + 1), timestamp: item.timestamp)
+            reads.show(ReadBook.Sighting(slot: place.slot, commands: number + 1), timestamp: item.timestamp)
         case .refused:
             book.refuse(id, by: replica, referee: referee)
             order.failed(command: id)

@@ -20,7 +20,7 @@ package final class SimulatedClients {
     private var reader: SimulatedClient?
     private var schedule: ReadSchedule?
     private let reads: ReadBook
-    private var application: RecordingApplication?
+    private var recording: Recording?
     /// Where the workload has sessions: the callers, and their ports here. With two, large commands have to take turns.
     private let callers: Callers?
     private var callerPorts: [PortClient] = []
@@ -31,7 +31,7 @@ package final class SimulatedClients {
     private var issued = 0
     private var sealed = 0
     /// By the replica's clock.
-    private var now: UInt64
+    private(set) var now: UInt64
     private var nextArrival: UInt64
     /// Whether new commands and reads come by themselves.
     var isOpen = true
@@ -72,16 +72,11 @@ package final class SimulatedClients {
     /// Answered batches that wanted more copies than a quorum's.
     var batchesWithCopies: Int { clients.count > 1 ? clients[1].answeredBatches : 0 }
 
-    /// Makes the gateway, and gives each client a port. `application` sends its replies there.
+    /// Gives each client a port.
     ///
     /// - Parameter servesReads: if not, nobody reads, whatever the workload says.
-    package func connect(
-        to application: RecordingApplication, pool: BufferPool, windowBatches: Int, servesReads: Bool = true
-    ) -> ClientGateway {
+    func connect(to gateway: ClientGateway, _ recording: Recording, servesReads: Bool) {
         if !servesReads { schedule = nil }
-        // Nobody sleeps, so nobody is woken: whoever gives turns asks the gateway for work.
-        let gateway = ClientGateway(
-            pool: pool, windowBatches: windowBatches, wake: {}, clock: { [unowned self] in now })
         var copies = [0]
         if let range = workload.copies { copies.append(random.between(range.lowerBound, range.upperBound)) }
         func makeClient(copies: Int) -> SimulatedClient {
@@ -96,10 +91,7 @@ package final class SimulatedClients {
             callerPorts.append(PortClient(port: port, capacity: 32))
         }
         if hasSubscribers { emptyBatches = EmptyBatchClient(gateway) }
-        self.application = application
-        application.sink = gateway
-        self.gateway = gateway
-        return gateway
+        (self.gateway, self.recording) = (gateway, recording)
     }
 
     /// Commands that come now, whatever the schedule says. Returns their numbers.
@@ -149,7 +141,7 @@ package final class SimulatedClients {
     /// - Returns: when the next command or read comes.
     package func afterTurn(sealedCommands: Int, standing: ReadBook.Standing = ReadBook.Standing()) -> UInt64 {
         // The agreed time may have changed within the turn, in either direction.
-        for id in application?.takeAnsweredReads() ?? [] { reads.ran(id, clock: min(clock, standing.clock)) }
+        for id in recording?.takeAnsweredReads() ?? [] { reads.ran(id, clock: min(clock, standing.clock)) }
         clock = standing.clock
         reader?.collect(standing, steps: steps)
         if sealedCommands > sealed, clients.count > 1 { current = Int(random.below(UInt64(clients.count))) }

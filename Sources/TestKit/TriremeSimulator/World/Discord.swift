@@ -24,7 +24,11 @@ extension Scenario {
         s.faultIntervalNanoseconds = random.pick([40_000_000, 120_000_000])
         s.workload.intervalNanoseconds = random.pick([4_000_000, 20_000_000])
         s.timing.readingNanoseconds = random.pick([20_000_000, 100_000_000])
-        if random.below(2) == 0 { s.selfRepair = SelfRepair(probationNanoseconds: 150_000_000, pauseNanoseconds: 0) }
+        // By default a replica repairs itself once an hour, so an operator has to step in. Otherwise it repairs itself each time.
+        let repairsOnce: Bool = random.below(2) != 0
+        s.selfRepair = SelfRepair(
+            probationNanoseconds: 150_000_000, pauseNanoseconds: repairsOnce ? 3_600_000_000_000 : 0)
+        s.hasOperator = repairsOnce && s.diverging != nil
         return s
     }
 }
@@ -60,7 +64,7 @@ extension World {
                 !nodes.contains { participant.comparison(with: $0.replica).differs },
                 "replica \(node.replica) reports another state than a member's, and no state was changed")
         }
-        guard scenario.diverging != nil, scenario.selfRepair == nil, participant.isOutvoted, !participant.isStranded
+        guard scenario.hasOperator, participant.isOutvoted, !participant.isStranded
         else { return }
         trace.note(queue.now, node.replica.index, "is outvoted, and is told to resync")
         situations.resyncs += 1
@@ -69,9 +73,9 @@ extension World {
     /// A replica that has fetched a snapshot is only a copy of one side, so there may be no verdict. After a while the operator names a donor.
     func settleDispute() {
         guard situations.stranded > 0, queue.now > max(scenario.healAtNanoseconds, faultsHeldUntil) + 2_500_000_000,
-            let donor = nodes.first(where: { $0.application?.isChanged == false })?.replica
+            let donor = nodes.first(where: { $0.recording?.isChanged == false })?.replica
         else { return }
-        for node in nodes where node.application?.isChanged == true {
+        for node in nodes where node.recording?.isChanged == true {
             guard let participant = node.participant, participant.comparison(with: donor).differs,
                 !participant.isStranded
             else { continue }
@@ -81,7 +85,7 @@ extension World {
     }
     /// Whether all replicas have one state again, and serve.
     var areStatesAlike: Bool {
-        Set(nodes.compactMap { $0.application?.isChanged }).count <= 1
+        Set(nodes.compactMap { $0.recording?.isChanged }).count <= 1
             && !nodes.contains { $0.participant?.comparison(with: $0.replica).differs == true }
     }
 
@@ -107,19 +111,19 @@ extension World {
     }
     /// A replica's state changes without a command, as by a state machine that is not deterministic.
     package func changeState(of replica: Int) {
-        guard let application = nodes[replica].application, let participant = nodes[replica].participant else { return }
+        guard let recording = nodes[replica].recording, let participant = nodes[replica].participant else { return }
         trace.note(
             queue.now, replica, "will have another state after its next batch, from slot \(participant.executedSlot) on"
         )
         situations.changedStates += 1
-        application.changesWithNextBatch = true
+        recording.changesWithNextBatch = true
     }
     package func resync(_ replica: Int, from donor: Int? = nil) {
         nodes[replica].participant?.resync(from: donor.map { ReplicaID($0) })
         wake(nodes[replica], after: 0)
     }
     package func participant(_ replica: Int) -> (any Participant)? { nodes[replica].participant }
-    package func hasChangedState(_ replica: Int) -> Bool { nodes[replica].application?.isChanged == true }
+    package func hasChangedState(_ replica: Int) -> Bool { nodes[replica].recording?.isChanged == true }
     /// How far the time that the last batch saw is ahead of the true time, in microseconds.
     package var timeError: Int64 { Int64(ledger.items.last?.timestamp ?? 0) - Int64(time.truth(at: queue.now)) }
 }

@@ -1,5 +1,6 @@
 // The real thing under the world: an engine over a simulated disk and network, made as the reactor makes one.
 import TriremeCore
+import TriremeExecution
 import TriremeRuntime
 import TriremeStorage
 
@@ -21,18 +22,18 @@ package final class EngineParticipant: Participant {
         settings.core.offers = birth.program.offers
         if birth.isWitness { settings.core.becomeWitness() }
         if birth.program.offers.compresses { settings.compression = birth.seed % 4 == 0 ? .automatic : .on }
-        settings.executesApart = birth.execution != nil
+        settings.executesApart = birth.execution.hasWorkers
         settings.clients = birth.clients.count
-        let application: any Application = birth.execution ?? birth.application
         let pool = BufferPool(
             batchBytes: birth.scenario.largestBatchBytes, ownBatchBytes: settings.batchBytes, own: settings.ownBuffers,
             receive: settings.receiveBuffers,
             reserve: EngineSettings.reserveBuffers)
         birth.endpoint.payloadRoom = pool.batchBytes - Limits.headerBytes
         clients = birth.clients
-        gateway = clients.connect(to: birth.application, pool: pool, windowBatches: settings.inFlightMaximum)
+        let parts: ReplicaParts = birth.assemble(pool: pool, engine: settings)
+        gateway = parts.gateway
         engine = try Engine.open(
-            settings, network: SimulatedNetwork(birth.endpoint), pool: pool, application: application,
+            settings, network: SimulatedNetwork(birth.endpoint), pool: pool, application: parts.host,
             gateway: gateway,
             openLog: { try Self.openLog(birth, steps, into: &$0) })
         if let steps {
@@ -208,7 +209,7 @@ extension Scenario {
             snapshotBytes: geometry.totalBytes / 3, isForgetful: isForgetful, seed: seed)
         settings.catchUpLinkBytesPerSecond = catchUpLinkBytesPerSecond
         settings.catchUpPercent = file.catchUpPercent
-        settings.scrubNanoseconds = scrubNanoseconds
+        (settings.scrubNanoseconds, settings.sightingNanoseconds) = (scrubNanoseconds, 25_000_000)
         settings.prefersLoneBatches = self.seed % 3 == 0 && mix != .distant
         settings.readmissionPauseSeconds = 0
         settings.refuseAfterNanoseconds = refuseAfterNanoseconds

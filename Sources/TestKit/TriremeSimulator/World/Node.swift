@@ -22,8 +22,8 @@ final class Node {
     var image: DiskImage
     var participant: (any Participant)?
     var endpoint: Endpoint?
-    var application: RecordingApplication?
-    var execution: (any DrivenExecution)?
+    var recording: Recording?
+    var execution: SimulatedExecution?
     var clients: SimulatedClients?
     var incarnation = 0
     var isFormatted = false
@@ -107,7 +107,8 @@ final class Node {
         (other.isWitness, other.steady) = (isWitness, steady)
         swap(&other.participant, &participant)
         swap(&other.endpoint, &endpoint)
-        swap(&other.application, &application)
+        swap(&other.recording, &recording)
+        swap(&other.execution, &execution)
         swap(&other.clients, &clients)
         self.image = image
         return other

@@ -1,5 +1,6 @@
 // What the world drives and watches: one life of a replica, an engine over simulated devices.
 import TriremeCore
+import TriremeExecution
 import TriremeRuntime
 
 /// What a replica does at present, for traces, counts and aimed faults.
@@ -124,9 +125,8 @@ package struct Birth {
     package let scenario: Scenario
     package let endpoint: Endpoint
     package let image: DiskImage
-    package let application: RecordingApplication
-    /// Executes beside it, where the scenario has partitions or sessions.
-    package let execution: (any DrivenExecution)?
+    let recording: Recording
+    let execution: SimulatedExecution
     package let clients: SimulatedClients
     /// Whether its disk has never been formatted.
     package let isFounding: Bool
@@ -140,6 +140,16 @@ package struct Birth {
     package let isWitness: Bool
     /// Whether the world has damaged its disk.
     let isDamaged: Bool
+
+    /// Makes the gateway and the host of this life, and connects its clients. Nobody sleeps, so nobody is woken: whoever gives turns asks
+    /// the gateway for work.
+    ///
+    /// - Parameter servesReads: if not, nobody reads, whatever the workload says.
+    package func assemble(pool: BufferPool, engine: EngineSettings, servesReads: Bool = true) -> ReplicaParts {
+        let parts = execution.assemble(pool: pool, engine: engine) { [unowned clients] in clients.now }
+        clients.connect(to: parts.gateway, recording, servesReads: servesReads)
+        return parts
+    }
 }
 
 /// Makes the lives of one world's replicas; one for each world.

@@ -72,11 +72,13 @@ package struct Scenario: Sendable {
     package var transferEngines: TransferShardMaker?
     /// The only member whose clock may be wrong, where the time is held against the truth.
     package var wrongClock: Int?
-    /// The member whose state changes by itself at times. An operator resyncs whoever is outvoted.
+    /// The member whose state changes by itself at times.
     package var diverging: Int?
     package var refusesWhenDiverged = true
-    /// With it, an outvoted replica needs no operator.
-    package var selfRepair: SelfRepair?
+    /// `nil`: an outvoted replica waits for an operator.
+    package var selfRepair: SelfRepair? = SelfRepair()
+    /// Whether an operator resyncs each replica that is outvoted.
+    var hasOperator: Bool = false
     package var maximumEvents = 5_000_000
     /// Whether at first only a quorum is healed, which must make progress by itself, and the rest later.
     package var healsQuorumFirst = false

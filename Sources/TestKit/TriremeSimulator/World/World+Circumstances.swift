@@ -31,7 +31,7 @@ extension World {
 
     /// Executing a command may take so long that its replica is suspected.
     func executeSlowly(_ node: Node) {
-        guard let count = node.application?.count, count >= node.nextSlowBatch else { return }
+        guard let count = node.recording?.count, count >= node.nextSlowBatch else { return }
         node.nextSlowBatch = count + scenario.batchesPerSlowCommand
         node.pausedUntil = queue.now + scenario.timing.suspicionNanoseconds * 3 / 2
         situations.slowCommands += 1

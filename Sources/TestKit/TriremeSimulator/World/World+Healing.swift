@@ -33,12 +33,12 @@ extension World {
         for node in nodes { trace.note(queue.now, node.replica.index, node.participant?.account ?? "is down") }
     }
     func standing(_ node: Node) -> String {
-        guard let application = node.application else { return "is down" }
+        guard let recording = node.recording else { return "is down" }
         return
-            "has executed \(application.count) of \(ledger.items.count) batches (\(node.role), slot \(node.commitIndex)"
+            "has executed \(recording.count) of \(ledger.items.count) batches (\(node.role), slot \(node.commitIndex)"
             + (node.wasStranded ? ", needs a snapshot)" : ")")
             + (node.participant?.isForgetful == true ? " and does not vote" : "")
-            + (application.isChanged ? " and has another state" : "")
+            + (recording.isChanged ? " and has another state" : "")
             + (node.clients?.hasReadLast == false ? " and has not answered the last read" : "")
     }
 
@@ -216,7 +216,7 @@ extension World {
             finalCommands.removeLast()
         }
         for node in nodes where healed.contains(node.replica) && serves(node) {
-            guard let application = node.application, application.count == ledger.items.count else { return }
+            guard let recording = node.recording, recording.count == ledger.items.count else { return }
         }
         guard areChangesFinished else { return }
         // Everybody is up and has kept everything since: nobody stays outside.
@@ -244,7 +244,7 @@ extension World {
     private var areCallersServed: Bool {
         guard let callers else { return true }
         return callers.waitingCount == 0 && callers.book.pendingTimers == 0
-            && nodes.allSatisfy { !serves($0) || ($0.execution as? SessionExecution)?.isAtRest == true }
+            && nodes.allSatisfy { !serves($0) || $0.execution?.isAtRest == true }
     }
 
     /// Asks each healed replica for a linearizable read. The last commands are executed by now, so no batch of theirs serves it.

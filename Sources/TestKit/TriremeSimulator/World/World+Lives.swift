@@ -29,7 +29,7 @@ extension World {
         if let former = node.fileSettings, former != settings { situations.changedSettings += 1 }
         node.fileSettings = settings
         let endpoint = Endpoint(wire: wire, replica: node.replica, incarnation: node.incarnation)
-        let application = RecordingApplication(
+        let recording = Recording(
             replica: node.replica, incarnation: node.incarnation, ledger: ledger, referee: referee,
             paddingBytes: scenario.snapshotPaddingBytes)
         let clients = SimulatedClients(
@@ -38,15 +38,18 @@ extension World {
         clients.isOpen = phase == .faults
         node.program = program(of: node)
         node.endpoint = endpoint
-        node.application = application
-        node.execution = node.isWitness ? nil : execution(beside: application)
+        let execution = SimulatedExecution(
+            recording, scenario, book: callers?.book, isWitness: node.isWitness,
+            version: Int(node.program.knows.machine),
+            referee: referee)
+        (node.recording, node.execution) = (recording, execution)
         node.clients = clients
         // Above all that its earlier disks have had.
         if !node.isFormatted, node.hasForgotten { node.joinedAs = UInt32(node.incarnation) << 8 }
         let birth = Birth(
             replica: node.replica, incarnation: node.incarnation, seed: random.next(), scenario: scenario,
             endpoint: endpoint,
-            image: node.image, application: application, execution: node.execution, clients: clients,
+            image: node.image, recording: recording, execution: execution, clients: clients,
             isFounding: !node.isFormatted, isJoining: !node.isFormatted && node.hasForgotten,
             joinedAs: node.joinedAs, program: node.program, listed: drawFile(for: node), isWitness: node.isWitness,
             isDamaged: node.isDamaged)
@@ -99,16 +102,6 @@ extension World {
             node.image.crash(.power)
             scheduleStart(node, after: random.below(20_000_000))
         }
-    }
-    private func execution(beside application: RecordingApplication) -> (any DrivenExecution)? {
-        // Drawn apart, so that other mixes stay the stories that they are.
-        let seed = scenario.seed &+ UInt64(application.incarnation * 16 + application.replica.index)
-        if let callers, let load = scenario.workload.sessions {
-            return SessionExecution(application, book: callers.book, load: load, seed: seed)
-        }
-        guard scenario.partitions > 0 else { return nil }
-        return PartitionedExecution(
-            application, partitions: scenario.partitions, processors: scenario.processors, seed: seed, referee: referee)
     }
     /// What a life over a real log is watched for besides.
     private func watch(_ node: Node, _ endpoint: Endpoint) {
@@ -187,7 +180,7 @@ extension World {
         node.participant = nil
         node.endpoint?.close()
         node.endpoint = nil
-        node.application = nil
+        node.recording = nil
         node.execution = nil
         node.clients = nil
         node.wakeAt = .max

@@ -310,13 +310,13 @@ package final class World {
             wire.names.checkCompressedBatches(decided: entries.cut(entries.highest).versions)
         }
         let executed = participant.executedSlot
-        if executed != node.executedSlot, let application = node.application {
+        if executed != node.executedSlot, let recording = node.recording {
             referee.demand(
                 executed <= commit, "replica \(node.replica) executes slot \(executed) above its commit index \(commit)"
             )
             node.executedSlot = executed
             guard !node.isWitness else { return }
-            ledger.observe(slot: executed, count: application.count, digest: application.chain, by: node.replica)
+            ledger.observe(slot: executed, count: recording.count, digest: recording.chain, by: node.replica)
         }
     }
 
@@ -357,9 +357,9 @@ package final class World {
     /// Counts what a life leaves behind.
     func retire(_ node: Node) {
         countLife(node)
-        situations.snapshots += node.application?.snapshots ?? 0
+        situations.snapshots += node.recording?.snapshots ?? 0
         situations.heldAnswers += node.clients?.batchesWithCopies ?? 0
-        situations.restores += node.application?.restores ?? 0
+        situations.restores += node.recording?.restores ?? 0
         situations.carriedSegments += node.participant?.carriedSegments ?? 0
         situations.readmissions += node.participant?.readmissions ?? 0
         situations.passedOn += node.participant?.passedOn ?? 0

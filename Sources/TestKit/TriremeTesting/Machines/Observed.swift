@@ -17,7 +17,7 @@ struct Observed<Machine: StateMachine & ~Copyable>: StateMachine {
     func apply(_ batch: borrowing CommandBatch, replies: inout ReplyWriter) {
         recorder.record(batch, partition: place, replies: &replies) { machine.apply($0, replies: &$1) }
     }
-    /// It leaves `fireSome` to the default, so all due timers fire in this one call. `CheckedHost` relies on that.
+    /// It leaves `fireSome` to the default, so all due timers fire in this one call. `CheckedExecution` relies on that.
     func fire(at moment: Moment, events: inout EventWriter) {
         recorder.record(partition: place, events: &events) { machine.fire(at: moment, events: &$0) }
     }

@@ -67,7 +67,7 @@ final class Agreement {
     }
 
     /// All members have executed the same slots.
-    func checkEnd(_ hosts: [CheckedHost]) {
+    func checkEnd(_ hosts: [CheckedExecution]) {
         let digests = hosts.map(\.state.digest)
         if digests.contains(where: { $0 != digests[0] }) {
             log.fail("the members have the digests \(digests) after the same commands. \(Self.advice)")

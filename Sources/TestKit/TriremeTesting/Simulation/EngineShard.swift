@@ -26,9 +26,21 @@ package final class EngineShard: TransferShard {
 
     package func execute(pipeline: [[UInt8]]) throws -> [[UInt8]] {
         let session = try cluster.session()
-        return try pipeline.map { session.send(bytes: $0, deadline: nil) { $0 } }.map { try $0.reply() }
+        return try pipeline.map { session.send(bytes: $0, deadline: nil) { $0 } }
+            .map { command in try Self.bytes(SimulatedBank.wires.reply, of: command.reply) }
     }
-    package func read(_ query: [UInt8]) throws -> [UInt8] { try run.answer(query, .linearizable, at: nil) }
+    package func read(_ query: [UInt8]) throws -> [UInt8] {
+        try Self.bytes(SimulatedBank.wires.answer) { try run.answer(query, .linearizable, at: nil) }
+    }
+    /// The gateway turns a notice into a refusal. The mix wants what the state machine has written, as its other shards give it.
+    private static func bytes<Value>(_ wire: TriremeWire.Wire<Value>, of request: () throws -> [UInt8]) throws
+        -> [UInt8]
+    {
+        do { return try request() } catch let error as TriremeError where error.refusal != nil {
+            guard case .notice(let notice) = error.refusal else { return [] }
+            return wire.encode(notice: notice)
+        }
+    }
 
     /// The kit compares each batch's replies and digest.
     package func restart() throws { try cluster.restart(.any) }

@@ -1,6 +1,7 @@
 // One member from a start to a crash: the production engine, gateway and host over a simulated disk and network.
 import Trireme
 import TriremeCore
+import TriremeExecution
 import TriremeRuntime
 import TriremeSimulator
 import TriremeStorage
@@ -8,7 +9,8 @@ import TriremeStorage
 final class Incarnation {
     private static let outstandingCommands = 1_024
 
-    let host: CheckedHost
+    let execution: CheckedExecution
+    let host: StateMachineHost
     let endpoint: Endpoint
     let steps: ProcessSteps?
     /// All clients of this member share it.
@@ -17,10 +19,9 @@ final class Incarnation {
     @exclusivity(unchecked) private var engine: Engine<SimulatedDisk, SimulatedNetwork>
     private var snapshotRequests: UInt64 = 0
 
-    /// - Parameter makeHost: is told where replies go.
     init(
         _ scenario: Scenario, image: DiskImage, endpoint: Endpoint, seed: UInt64, steps: ProcessSteps?,
-        makeHost: (any ReplySink) throws -> CheckedHost
+        execution: CheckedExecution
     ) throws {
         var settings = scenario.engineSettings(image.replica, seed: seed, incarnation: endpoint.incarnation)
         settings.clients = 1
@@ -29,9 +30,9 @@ final class Incarnation {
         let pool = BufferPool(
             batchBytes: settings.batchBytes, own: settings.ownBuffers, receive: settings.receiveBuffers,
             reserve: EngineSettings.reserveBuffers)
-        let gateway = ClientGateway(pool: pool, windowBatches: settings.inFlightMaximum, wake: {}, clock: { 0 })
-        let host = try makeHost(gateway)
-        settings.core.knows.machine = try Self.version(host.state[0].newestVersion)
+        let parts: ReplicaParts = execution.assemble(pool: pool, engine: settings)
+        let (gateway, host) = (parts.gateway, parts.host)
+        settings.core.knows.machine = try Self.version(execution.state[0].newestVersion)
         settings.core.offers = settings.core.knows
         let engine = try Engine.open(
             settings, network: SimulatedNetwork(endpoint), pool: pool, application: host, gateway: gateway
@@ -54,7 +55,7 @@ final class Incarnation {
         }
         self.port = PortClient(port: port, capacity: Self.outstandingCommands)
         (self.host, self.endpoint, self.gateway) = (host, endpoint, gateway)
-        self.steps = steps
+        (self.execution, self.steps) = (execution, steps)
         self.engine = engine
         if let steps {
             steps.started(as: generation, core: self.engine.core)
@@ -72,7 +73,8 @@ final class Incarnation {
 
     /// Returns when it wants its next turn.
     func turn(now: UInt64, wallClock: UInt64) -> UInt64 {
-        endpoint.turn(now: now) { engine.turn(now: now, wallClock: wallClock) }
+        execution.now = now
+        return endpoint.turn(now: now) { engine.turn(now: now, wallClock: wallClock) }
     }
     /// What the reactor asks before it sleeps.
     var hasWork: Bool { gateway.hasWork && engine.maySeal || gateway.hasRepliesToMove || engine.hasNewReads }
@@ -94,7 +96,7 @@ final class Incarnation {
     }
 
     /// Why it has ended, or why it cannot write a snapshot.
-    var failure: Sentence? { engine.failure?.sentence ?? host.snapshotFailure.map { Sentence($0) } }
+    var failure: Sentence? { engine.failure?.sentence ?? execution.snapshotFailure.map { Sentence($0) } }
     var isSequencer: Bool { engine.core.election.role == .sequencer }
     var ballot: Ballot { engine.core.election.currentBallot }
     /// Whether it executes with the newest versions, and a typed service under a schema.

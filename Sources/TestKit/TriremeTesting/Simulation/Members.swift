@@ -124,11 +124,9 @@ final class Members {
             let running = try log.latch.during {
                 try Incarnation(
                     scenario, image: member.image, endpoint: endpoint, seed: random.next(),
-                    steps: steps?.process(at: endpoint, in: scenario)
-                ) {
-                    try CheckedHost(
-                        member.program, member: id, sink: $0, agreement: agreement, log: log, schemas: schemas)
-                }
+                    steps: steps?.process(at: endpoint, in: scenario),
+                    execution: CheckedExecution(
+                        member.program, member: id, agreement: agreement, log: log, schemas: schemas))
             }
             (member.running, member.generation) = (running, running.generation)
             let slot = running.snapshotSlot

@@ -173,7 +173,7 @@ final class Run {
             guard callers.isIdle, members.sequencer != nil, let slot = members[0]?.settledSlot else { return false }
             return slot >= agreement.highestSlot && members.all.allSatisfy { members[$0]?.settledSlot == slot }
         }
-        agreement.checkEnd(members.all.compactMap { members[$0]?.host })
+        agreement.checkEnd(members.all.compactMap { members[$0]?.execution })
         try log.check()
     }
     /// Undoes the faults that the test has caused.

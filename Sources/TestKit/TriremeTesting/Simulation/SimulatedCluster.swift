@@ -185,7 +185,7 @@ public final class SimulatedCluster<State: ~Copyable> {
     ) throws -> Value {
         let (id, slot) = (try find(member), run.agreement.highestSlot)
         try run.wait(for: "member \(id) has not executed slot \(slot)") { run.members[id]?.settledSlot ?? 0 >= slot }
-        let state = run.members[id]?.host.state ?? []
+        let state = run.members[id]?.execution.state ?? []
         guard state.indices.contains(partition) else {
             throw TriremeError(
                 .invalidArgument, "there is no partition \(partition); the partitions are 0 to \(state.count - 1)")

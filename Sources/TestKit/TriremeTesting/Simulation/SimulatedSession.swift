@@ -27,11 +27,12 @@ public struct SimulatedSession<State: ~Copyable> {
     }
 
     func send<Reply>(
-        bytes: [UInt8], deadline: Duration?, decode: @escaping ([UInt8]) throws -> Reply
+        bytes: [UInt8], deadline: Duration?, explain: @escaping (TriremeError) -> TriremeError = { $0 },
+        decode: @escaping ([UInt8]) throws -> Reply
     ) -> SimulatedCommand<Reply> {
         let request = Request(.command(bytes, deadline: deadline.map { run.log.wallClock + $0.microseconds } ?? 0))
         run.callers.add(request, to: caller)
-        return SimulatedCommand(run: run, request: request, decode: decode)
+        return SimulatedCommand(run: run, request: request, explain: explain, decode: decode)
     }
 }
 
@@ -39,6 +40,8 @@ public struct SimulatedSession<State: ~Copyable> {
 public struct SimulatedCommand<Reply> {
     let run: Run
     let request: Request
+    /// Says why a typed service has refused the command.
+    let explain: (TriremeError) -> TriremeError
     let decode: ([UInt8]) throws -> Reply
 
     /// Whether its outcome has come.
@@ -47,7 +50,11 @@ public struct SimulatedCommand<Reply> {
     /// Lets time pass until the command has its outcome, and returns the reply.
     ///
     /// - Throws: the `TriremeError` that a real session would get, such as `expired` or `sessionEnded`; or a ``SimulationFailure``.
-    @discardableResult public func reply() throws -> Reply { try decode(run.outcome(of: request).reply) }
+    @discardableResult public func reply() throws -> Reply {
+        do { return try decode(run.outcome(of: request).reply) } catch let error as TriremeError {
+            throw explain(error)
+        }
+    }
 
     /// Lets time pass until the command has its outcome, and returns its place in the order.
     public func position() throws -> CommandPosition {
