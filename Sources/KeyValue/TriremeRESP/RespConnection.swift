@@ -232,9 +232,10 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
         input.moveReaderIndex(forwardBy: consumed)
         if input.readableBytes == 0 {
             loop.largeInput.recycle(exchange(&input, with: loop.emptyBuffer))
-        } else if consumed > 1 << 20, consumed > input.readableBytes {
-            // The storage of a large command goes with it.
-            input = ByteBuffer(bytes: input.readableBytesView)
+        } else if input.capacity > 1 << 20, consumed > input.readableBytes {
+            // The storage of a large command goes with it, or a connection that stalls now would keep it uncounted.
+            let rest = ByteBuffer(bytes: input.readableBytesView)
+            loop.largeInput.recycle(exchange(&input, with: rest))
         }
         loop.largeInput.set(&share, toBytes: input.readableBytes &+ transaction.heldBytes)
     }
