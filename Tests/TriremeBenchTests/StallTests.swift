@@ -37,9 +37,9 @@ private struct Stalling: StateMachine, ~Copyable {
             group: try FreeGroup.choose(members: 1), durability: .memory)
         configuration.allowSingleCopy = true
         let host = try ReplicaHost.start(
-            configuration, replica: 0, dataDirectory: directory + "/data", format: true,
-            machine: StateMachines(Stalling(page: page)),
-            countersPath: nil)
+            ReplicaStart(
+                configuration, id: 0, dataDirectory: directory + "/data", format: true,
+                machine: StateMachines(Stalling(page: page))))
         defer { host.stop() }
         try AgentLoad(page: page, source: CounterSource(lane: 0, commandBytes: 64), plan: LoadPlan()).start(at: host)
         page.commandsPerSecond = rate ?? 0

@@ -37,6 +37,19 @@ import TriremeStorage
         #expect(try start(format: true) == [.open, .open])
     }
 
+    /// A restart lists its shard again.
+    @Test func aShardThatIsListedAgainKeepsTheRangesThatHaveMoved() throws {
+        let data = here.folder + "/data"
+        let host = try HostDirectory(
+            at: data, here.cluster, host: 0, directories: [0: path(0), 1: path(1)], format: true
+        ) { Issue.record("\($0)") }
+        let founded = try HostDirectory.record(at: data)
+        host.noteRanges(of: [ShardMap.Entry(id: 0, cluster: .random(), ranges: [5...7], addresses: [])])
+        let noted = try HostDirectory.record(at: data)
+        host.list(0, at: path(0), here.cluster)
+        #expect(try noted != founded && HostDirectory.record(at: data) == noted)
+    }
+
     @Test(arguments: [false, true]) func onlyAFirstStartMakesParentDirectories(joins: Bool) throws {
         let data = here.folder + "/lib/service/data"
         func open(format: Bool, joins: Bool) throws {

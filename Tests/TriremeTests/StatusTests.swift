@@ -75,8 +75,9 @@ import TriremeRuntime
         configuration.group = first.configuration.group
         let error = #expect(throws: TriremeError.self) {
             _ = try ReplicaHost.start(
-                configuration, replica: 0, dataDirectory: second.directory, format: true,
-                machine: StateMachines(Ledger()), countersPath: nil, goesOn: { _ in false })
+                ReplicaStart(
+                    configuration, id: 0, dataDirectory: second.directory, format: true,
+                    machine: StateMachines(Ledger())), goesOn: { _ in false })
         }
         #expect(error?.code == .stopped, "\(String(describing: error))")
     }
@@ -96,8 +97,9 @@ import TriremeRuntime
         let gate = DispatchSemaphore(value: 0)
         let error = #expect(throws: TriremeError.self) {
             _ = try ReplicaHost.start(
-                cluster.configuration, replica: 0, dataDirectory: path, format: false,
-                machine: StateMachines(Slow(gate: gate)), countersPath: path + "/counters",
+                ReplicaStart(
+                    cluster.configuration, id: 0, dataDirectory: path, format: false,
+                    machine: StateMachines(Slow(gate: gate))),
                 goesOn: { _ in
                     asked.withLock { $0 += 1 }
                     gate.signal()

@@ -63,10 +63,11 @@ final class TestCluster {
     /// Starts it on the calling thread, whose injected faults its threads inherit.
     @discardableResult func startBare(_ id: Int, format: Bool = false) throws -> ReplicaHost {
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
-        bare[id] = try ReplicaHost.start(
-            configuration, replica: id, dataDirectory: "\(directory)/\(id)", format: format,
-            machine: StateMachines(Ledger()), countersPath: "\(directory)/\(id)/counters",
-            replicasHere: configuration.members.count)
+        var start = ReplicaStart(
+            configuration, id: id, dataDirectory: "\(directory)/\(id)", format: format, machine: StateMachines(Ledger())
+        )
+        start.replicasHere = configuration.members.count
+        bare[id] = try ReplicaHost.start(start)
         return bare[id]!
     }
     /// A founding needs all members, so this waits for one that is in flight.

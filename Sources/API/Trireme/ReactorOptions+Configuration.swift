@@ -94,14 +94,12 @@ extension ReactorOptions {
             case .on: .on
             case .automatic: .automatic
             }
-        engine.sightingNanoseconds = 250_000_000
         if configuration.founded != nil {
             engine.listedQuorums = try? configuration.listedQuorums.checked(among: configuration.acceptors).quorums
         }
         engine.catchUpPercent = configuration.catchUpPercent
         engine.waitsForSlowMembers = configuration.waitsForSlowMembers
         engine.refusesWhenDiverged = configuration.onDivergence == .refuse || configuration.alwaysRefusesOnDivergence
-        engine.selfRepair = SelfRepair()
         engine.acceptsReplayThroughSlot = UInt64(clamping: configuration.acceptsReplayThroughSlot ?? 0)
         engine.acceptsLossyRestore = configuration.acceptsLossyRestore
         engine.readmits = configuration.readmission == .automatic

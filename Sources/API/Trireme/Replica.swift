@@ -99,36 +99,51 @@ public final class Replica: Sendable {
             machine: StateMachines(NoStateMachine()), logger: logger, onFailure: onFailure)
     }
 
-    package convenience init(
+    private convenience init(
         _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool, joins: Bool,
-        machine: StateMachines, placement: Placement? = nil, beforeVoting: @escaping @Sendable () -> String? = { nil },
-        lead: HostLead? = nil, keeping: (any HostKeeping)? = nil, logger: Logger, wording: Wording = .swift,
-        onFailure: (@Sendable (TriremeError) async -> Void)?
+        machine: StateMachines, logger: Logger, onFailure: (@Sendable (TriremeError) async -> Void)?
     ) async throws(TriremeError) {
-        let start = Start(machine: machine)
-        let dataDirectory = absolute(dataDirectory)
+        var start = ReplicaStart(
+            configuration, id: id, dataDirectory: absolute(dataDirectory), format: format, joins: joins,
+            machine: machine,
+            logger: logger)
+        start.wording = .swift
+        // A replica logs its end only if somebody listens for it.
+        try await self.init(start, onFailure: onFailure ?? { _ in })
+    }
+
+    /// For a task. Its errors have the start's wording.
+    ///
+    /// - Parameter goesOn: asked ten times a second by another thread, while the replica starts.
+    package convenience init(
+        _ start: ReplicaStart, onFailure: (@Sendable (TriremeError) async -> Void)?,
+        goesOn: @escaping @Sendable (StartProgress) -> Bool = { _ in true }
+    ) async throws(TriremeError) {
+        let (wording, isCancelled) = (start.wording, Flag())
+        var start = start
+        if let onFailure { start.onFailure = { failure in Task { await onFailure(failure.worded(wording)) } } }
         // Recovery may read for minutes.
         let result = await withTaskCancellationHandler {
-            await awayFromTasks {
-                Result { () throws(TriremeError) in
-                    try ReplicaHost.start(
-                        configuration, replica: id, dataDirectory: dataDirectory, format: format, joins: joins,
-                        machine: start.machine,
-                        countersPath: dataDirectory + "/counters", placement: placement, logger: logger,
-                        wording: wording, beforeVoting: beforeVoting, keeping: keeping,
-                        goesOn: { _ in !start.isCancelled.isSet },
-                        onFailure: { failure in
-                            let error = failure.worded(wording)
-                            if let onFailure { Task { await onFailure(error) } }
-                        })
-                }
+            await awayFromTasks { [start] in
+                Result { () throws(TriremeError) in try ReplicaHost.start(start) { !isCancelled.isSet && goesOn($0) } }
             }
         } onCancel: {
-            start.isCancelled.set()
+            isCancelled.set()
         }
-        try self.init(
-            try result.mapError { $0.worded(wording) }.get(), configuration, dataDirectory: dataDirectory)
-        host.operatorAccess.open(to: host, directory: dataDirectory, logger: host.logger, lead: lead)
+        try self.init(try result.mapError { $0.worded(wording) }.get(), start)
+    }
+
+    /// For a thread that may block. The replica's threads inherit its CPUs and its signal mask.
+    package convenience init(blocking start: ReplicaStart, goesOn: (StartProgress) -> Bool = { _ in true })
+        throws(TriremeError)
+    {
+        try self.init(try ReplicaHost.start(start, goesOn: goesOn), start)
+    }
+
+    private convenience init(_ host: ReplicaHost, _ start: ReplicaStart) throws(TriremeError) {
+        try self.init(host, start.configuration, dataDirectory: start.dataDirectory)
+        guard start.opensControl else { return }
+        host.operatorAccess.open(to: host, directory: start.dataDirectory, logger: host.logger, lead: start.lead)
     }
 
     /// For a host that runs already: the benchmark starts its own.
@@ -140,13 +155,6 @@ public final class Replica: Sendable {
         self.dataDirectory = dataDirectory
         isDurable = configuration.durability == .disk
         submitters = try Submitters(host)
-    }
-
-    /// What the thread that starts a replica is given. Nobody else touches the state machine.
-    private final class Start: @unchecked Sendable {
-        let machine: StateMachines
-        let isCancelled = Flag()
-        init(machine: StateMachines) { self.machine = machine }
     }
 
     /// Submits one command and waits for its reply.

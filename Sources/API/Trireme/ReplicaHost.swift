@@ -1,4 +1,4 @@
-// From a configuration to a running reactor, and back to a stopped one.
+// A running reactor, its clients, and the way back to a stopped one. ReplicaHost+Start.swift makes it.
 import CTrireme
 import Logging
 import Synchronization
@@ -44,246 +44,16 @@ package final class ReplicaHost: Sendable {
     package var isWitness: Bool { reactor.options.engine.core.isWitness }
     var countersPath: String? { reactor.options.countersPath }
 
-    private init(
-        reactor: Reactor, clients: ClientGateway, log: ReplicaLog, relay: Relay, calls: CallNotes, chores: [Chore],
-        limits: Client.Limits, feeds: FeedHub, schemas: SchemaBoard?, keys: ReplicaKeys?, configuration: Configuration,
-        hold: UpgradeHold, keeping: (any HostKeeping)?, hasFiles: Bool
-    ) {
-        (self.hold, self.keeping, self.hasFiles) = (hold, keeping, hasFiles)
-        self.configuration = configuration
-        self.keys = keys
-        self.feeds = feeds
-        self.schemas = schemas
-        self.limits = limits
-        self.reactor = reactor
-        self.clients = clients
-        self.log = log
-        self.relay = relay
-        self.chores = chores
-        self.calls = calls
+    init(_ reactor: Reactor, _ start: ReplicaStart, _ assembly: ReplicaAssembly, chores: [Chore]) {
+        guard let clients = assembly.clients else { preconditionFailure("a reactor runs without its gateway") }
+        (self.reactor, self.clients, self.chores) = (reactor, clients, chores)
+        (configuration, keeping, limits) = (start.configuration, start.keeping, Client.Limits(start.configuration))
+        (log, relay, calls, feeds) = (assembly.log, assembly.relay, assembly.calls, assembly.feeds)
+        (keys, hold, schemas) = (assembly.directory.keys, assembly.directory.hold, assembly.directory.schemas.board)
+        hasFiles = assembly.hasFiles
         ending = ReplicaEnding(reactor, calls: calls, log: log)
     }
     deinit { ending.stop() }
-
-    /// Starts a replica and waits until it runs. Nothing is left behind when it throws.
-    ///
-    /// - Parameters:
-    ///   - machine: the state in its initial state, with as many partitions as the configuration says. A witness does not use it.
-    ///   - placement: where the reactor runs and how it idles; `nil` leaves that to the planner.
-    ///   - replicasHere: how many replicas share this machine; nil: as far as the members' addresses tell.
-    ///   - beforeVoting: called once the directory is formatted and locked. If it returns a reason, the start fails.
-    ///   - goesOn: asked ten times a second while the replica starts; it gives up the start when that says no.
-    ///   - onFailure: called after the log's last lines when a replica that has started ends by itself. Its ports and files are free then.
-    package static func start(
-        _ configuration: Configuration, replica: Int, dataDirectory: String, format: Bool, joins: Bool = false,
-        machine: StateMachines, diskDelayNanoseconds: UInt64 = 0,
-        countersPath: String?,
-        placement: Placement? = nil, replicasHere: Int? = nil, logger: Logger = Logger(label: "trireme"),
-        wording: Wording = .command, beforeVoting: @escaping @Sendable () -> String? = { nil },
-        keeping: (any HostKeeping)? = nil, goesOn: (StartProgress) -> Bool = { _ in true },
-        onFailure: (@Sendable (TriremeError) -> Void)? = nil
-    ) throws(TriremeError) -> ReplicaHost {
-        let isWitness = configuration.member(replica)?.role == .witness
-        if !isWitness { try check(machine, configuration) }
-        if !machine.files.isEmpty { try StateFileThreads.check(machine, configuration) }
-        let machine = isWitness ? StateMachines(NoStateMachine()) : machine
-        let hasFiles = !machine.files.isEmpty
-        configuration.awaitOwnName(of: replica) {
-            logger.warning("\($0)")
-        } goesOn: {
-            goesOn(StartProgress(readBytes: 0, snapshotBytes: 0))
-        }
-        var chosen = try ReactorOptions(
-            configuration, replica: replica, dataDirectory: dataDirectory, countersPath: countersPath,
-            newestVersion: machine.newestVersion, placement: placement, replicasHere: replicasHere, logger: logger)
-        try configuration.refusePlaintext(at: chosen.network.localAddress)
-        let log = try ReplicaLog(logger, wording: wording, threadPrefix: chosen.threadPrefix)
-        // What the start has to say comes before its result.
-        defer { log.flush() }
-        let keys = try ReplicaKeys(configuration)
-        chosen.network.keys = keys?.ring
-        try checkFileSystem(
-            configuration, dataDirectory: dataDirectory, logDevice: chosen.logDevice, logger: log.relayed)
-        chosen.newHistory = try newHistory(
-            in: dataDirectory, format: format, joins: joins, configuration, identity: chosen.identity)
-        chosen.engine.replacesMember = joins && !format
-        try OutgrownMark(in: dataDirectory).check()
-        var schemas =
-            isWitness ? SchemaSettings() : try SchemaSettings(for: machine, configuration, directory: dataDirectory)
-        chosen.diskDelayNanoseconds = diskDelayNanoseconds
-        let shard: Int? = configuration.share?.shard
-        let hold = try UpgradeHold(in: dataDirectory, ofDirectory: shard.flatMap { keeping?.heldVersion(ofShard: $0) })
-        chosen.engine.heldVersion = isWitness ? nil : hold.version
-        chosen.beforeVoting = beforeVoting
-        let mayBeOldCopy: Bool = chosen.isDurable && chosen.newHistory == nil
-        let origin = DirectoryOrigin(in: dataDirectory, votes: "superblock")
-        chosen.engine.core.isCopied = mayBeOldCopy && origin.isCopied
-        if mayBeOldCopy, let keeping { chosen.onOldCopy = { keeping.noteOldCopy() } }
-        if let shard, let keeping { chosen.foundingPermit = { keeping.permit(toFound: shard) } }
-        let place = "placement: \(chosen.placement.sentence), members through \(chosen.network.interface)"
-        for warning in chosen.machineWarnings { log.tell(.warning(warning)) }
-        chosen.engine.clients = ClientGateway.ports
-        let choice = chosen.chooseExecution(
-            isWitness ? .fused : configuration.execution, partitions: machine.count, hasFiles: hasFiles)
-        let calls = CallNotes()
-        chosen.tell = log.tell
-        schemas.keep(in: dataDirectory, of: configuration.clusterID, tell: log.tell)
-        chosen.onLocked = {
-            let former = calls.open(in: dataDirectory)
-            for call in former { log.tell(.warning(CrashReport.sentence(call, directory: dataDirectory))) }
-            // This process may trap in a moment, too.
-            if !former.isEmpty { log.flush() }
-        }
-        let fileGuard = FileGuard()
-        chosen.onFilesOpen = fileGuard.begin
-        let options = chosen
-        let made = Made()
-        let relay = try Relay(name: options.threadPrefix + "-tasks")
-        let life = Life { error in
-            guard let onFailure else { return }
-            relay.post {
-                // The handler may wait for a task that has just got its outcome.
-                relay.currentRunner?.leaveToPool()
-                if options.shard != nil, error.isCaused(by: .memberRemoved) {
-                    log.relayed.notice("replica \(replica) has ended, since it is no member of its shard any more")
-                } else {
-                    log.relayed.critical("replica \(replica) has ended: \(error.worded(wording))")
-                }
-                log.flush()
-                onFailure(error)
-            }
-        }
-        var files: (directory: String, thread: Relay)?
-        let (latch, stateThreads): (FailureLatch, StateFileThreads?)
-        latch = FailureLatch()
-        do throws(TriremeError) {
-            if options.isDurable, !isWitness {
-                files = (dataDirectory, try Relay(name: options.threadPrefix + "-feeds"))
-            }
-            stateThreads = hasFiles ? try StateFileThreads(prefix: options.threadPrefix, failure: latch) : nil
-        } catch {
-            files?.thread.close()
-            relay.close()
-            throw error
-        }
-        let (feeds, archiving) = (FeedHub(configuration, files: files, tell: log.tell), files?.thread)
-        do {
-            let reactor = try Reactor(
-                options,
-                observer: ReplicaNarrator(
-                    members: options.engine.core.members, notes: [place] + options.machineWarnings, tell: log.tell),
-                onEnd: {
-                    OutgrownMark(in: dataDirectory).note(failure: $0?.sentence)
-                    made.clients?.shut()
-                    relay.post { feeds.close() }
-                    calls.close()
-                    if let failure = $0 { life.ended(failure) }
-                    archiving?.close()
-                    stateThreads?.close()
-                    relay.post { log.close() }
-                    relay.close()
-                },
-                neighbours: { [schemas] pool, waker in
-                    var execution = ExecutionSettings(choice)
-                    execution.cpus = options.placement.executionCPUs
-                    execution.threadPrefix = options.threadPrefix
-                    execution.idle = ExecutionIdle(options.placement.idle)
-                    execution.wake = { waker.wake() }
-                    (execution.calls, execution.worksBeside) = (calls, true)
-                    (execution.schemas, execution.failure) = (schemas, latch)
-                    execution.files = stateThreads?.files(
-                        in: dataDirectory, blockBytes: options.logOptions.snapshotBlockBytes)
-                    latch.bindToThread()
-                    execution.feeds = feeds.settings(relay: relay, tell: log.tell)
-                    let budget = ReplyBudget(bytes: configuration.replyBudgetMebibytes << 20)
-                    execution.replies = ReplyRules(
-                        maximumBytes: configuration.maximumReplyBytes, isStrict: configuration.strictReplies,
-                        budget: budget,
-                        tell: log.tell)
-                    let gateway = ClientGateway(
-                        pool: pool, windowBatches: options.engine.inFlightMaximum,
-                        retainedBuffers: options.engine.retainedOwn, wake: { waker.wake() })
-                    gateway.budget = budget
-                    gateway.overload = Overload(refuseAfterNanoseconds: options.engine.refuseAfterNanoseconds)
-                    (gateway.agents.record, gateway.agents.tell) = (calls.record(ofThread: 0), log.tell)
-                    gateway.refusals = schemas.board.map { RefusalFilter($0.types) }
-                    made.clients = gateway
-                    return Neighbours(
-                        application: StateMachineHost(machine, sink: gateway, execution: execution),
-                        gateway: gateway)
-                })
-            // The start calls the state machine too.
-            let watching = Self.watch(calls, board: reactor.board, log: log)
-            if options.shard != nil { RunningShards[dataDirectory] = options.placement }
-            if let shard {
-                keeping?.watch(mayBeOldCopy ? reactor.board : nil, ofShard: shard)
-            }
-            try reactor.start(whileTrue: goesOn)
-            log.tell(.info(place))
-            if options.isDurable, !options.engine.core.isCopied { origin.claim() }
-            life.started()
-            let keeper = AddressKeeper(
-                reactor, entries: (0..<Limits.members).map { configuration.member($0)?.address ?? "" })
-            let card = options.busyPollMicroseconds > 0 ? [Chore("trireme-card") { reactor.reviewCard() }] : []
-            let claim = options.engine.core.isCopied ? [Self.claim(origin, after: reactor)] : []
-            let stride: @Sendable () -> UInt64 = { reactor.isResting.load(ordering: .relaxed) ? 4 : 1 }
-            let chores =
-                card + claim + [
-                    Chore("trireme-addresses", stride: stride) { if !reactor.hasEnded { keeper.review() } }, watching,
-                    // At rest the guard makes up for skipped reviews, so a round of all files still takes 3 s.
-                    Chore("trireme-files", stride: stride) { for _ in 0..<stride() { fileGuard.review(reactor) } },
-                ]
-            return ReplicaHost(
-                reactor: reactor, clients: made.clients!, log: log, relay: relay, calls: calls, chores: chores,
-                limits: Client.Limits(configuration), feeds: feeds, schemas: schemas.board, keys: keys,
-                configuration: configuration, hold: hold, keeping: keeping, hasFiles: hasFiles)
-        } catch {
-            archiving?.close()
-            stateThreads?.close()
-            relay.close()
-            log.close()
-            throw TriremeError(error)
-        }
-    }
-
-    /// The history with which a start makes its directory; `nil` where it opens one.
-    private static func newHistory(
-        in path: String, format: Bool, joins: Bool, _ configuration: Configuration, identity: LogIdentity
-    ) throws(TriremeError) -> ClusterHistory? {
-        guard !joins else { return ClusterHistory(.joining) }
-        guard format else {
-            if let refusal = identity.refusalOfEmptyStart(at: path) { throw TriremeError(RuntimeError(refusal)) }
-            return nil
-        }
-        guard (try? DirectoryStage(of: path))?.isFormatted != true else { return nil }
-        // ◆ Such a cluster never begins empty: it has changed its members, or it begins with a backup.
-        return ClusterHistory(configuration.founded != nil || identity.beginsWithBackup ? .joining : .empty)
-    }
-
-    /// A copied directory becomes the original once the members have checked it.
-    private static func claim(_ origin: DirectoryOrigin, after reactor: Reactor) -> Chore {
-        let isClaimed = Atomic(false)
-        return Chore("trireme-origin") {
-            guard !reactor.hasEnded, !reactor.board.report.isInDoubt else { return }
-            if !isClaimed.exchange(true, ordering: .relaxed) { origin.claim() }
-        }
-    }
-
-    /// Tells the log and the board when the state machine or the reactor is stuck.
-    private static func watch(_ calls: CallNotes, board: ReportBoard, log: ReplicaLog) -> Chore {
-        let watch = Mutex(CallWatch(calls))
-        return Chore("trireme-watch") {
-            let isReady = board.report.readiness == .ready
-            let (line, stuck) = watch.withLock {
-                ($0.review(now: trm_monotonic_nanoseconds(), isReady: isReady), $0.stuck)
-            }
-            if let line { log.tell(line) }
-            board.watch(stuck: stuck)
-        }
-    }
-
-    /// Written by the reactor's thread before ``Reactor/start()`` returns.
-    private final class Made: @unchecked Sendable { var clients: ClientGateway? }
 
     static func check(_ machine: StateMachines, _ configuration: Configuration) throws(TriremeError) {
         if let reason = machine.contradiction { throw TriremeError(.stateMachine, reason) }
@@ -292,28 +62,6 @@ package final class ReplicaHost: Sendable {
                 .invalidConfiguration,
                 "partitions is \(configuration.partitions), and this service's state machine has one part: set it to 1, or leave it out"
             )
-        }
-    }
-
-    /// Tells once why a replica has ended, whether that was before or after its start returned. A start that throws tells nothing more.
-    private final class Life: Sendable {
-        private let onFailure: @Sendable (TriremeError) -> Void
-        private let state = Mutex<(isStarted: Bool, failure: RuntimeError?)>((false, nil))
-        init(_ onFailure: @escaping @Sendable (TriremeError) -> Void) { self.onFailure = onFailure }
-
-        func started() {
-            let failure = state.withLock { state in
-                state.isStarted = true
-                return state.failure
-            }
-            if let failure { onFailure(TriremeError(failure)) }
-        }
-        func ended(_ failure: RuntimeError) {
-            let isStarted = state.withLock { state in
-                state.failure = failure
-                return state.isStarted
-            }
-            if isStarted { onFailure(TriremeError(failure)) }
         }
     }
 

@@ -177,12 +177,14 @@ struct Serve: ParsableCommand {
         let signals = ServeSignals(
             signals, configuration, access: access, isManaged: announcer.manager.isPresent, logger: logger
         ) { [keys] }
-        var supervisor = SoleSupervisor(member, directory: data, signals: signals, keys: keys, announcer: announcer)
-        try ServedReplica(
-            configuration: configuration, id: member.id, directory: data, source: member.source,
-            mode: format ? .format : joins ? .join : .open, placement: nil, access: access, logger: logger,
-            site: admin?.site
-        ).run(under: &supervisor)
+        let served = ServedReplica(
+            configuration, id: member.id, source: member.source, access: access, logger: logger, site: admin?.site)
+        var start = ReplicaStart(
+            configuration, id: member.id, dataDirectory: data, format: format, joins: joins,
+            machine: served.makeMachine(),
+            logger: logger)
+        start.opensControl = false
+        try SoleReplica(member: member, signals: signals, keys: keys, announcer: announcer).run(start, served)
     }
 
     private func serveShards(_ member: ServedMember, _ signals: SignalWatch) throws {
@@ -195,10 +197,10 @@ struct Serve: ParsableCommand {
         Announcer.warn(member.keep(in: data))
         let signals = ServeSignals(
             signals, file, access: host.access, isManaged: announcer.manager.isPresent, logger: served.logger,
-            onReload: served.sharding.reloadAccess
-        ) { served.keys }
+            // The host's own reload reports the same errors.
+            onReload: { try? served.embedded.reloadAccess() }, keys: { served.keys })
         let control = HostControl(served, directory: data, isLocalCluster: parent != nil)
-        try served.start(host.plan, joins: join, founding: founding)
+        try served.start(host.plan, founding: founding)
         served.site.control.attach(control)
         var watch = HostWatch(host: member.id, announcer)
         var anyRuns: Bool { served.shards.isEmpty || served.shards.contains { $0.failure == nil || $0.isLeaving } }

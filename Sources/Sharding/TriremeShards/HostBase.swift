@@ -34,7 +34,7 @@ package final class HostBase: Sendable {
     /// - Parameters:
     ///   - plan: made from `configuration`, which is made from `file`.
     ///   - isDaemon: the callers are remote, and the state machine's own commands are only for administrators ◆.
-    package init(
+    init(
         _ file: Configuration, _ configuration: Configuration, plan: HostPlan, dataDirectory: String, format: Bool,
         joins: Bool,
         isDaemon: Bool, warn: @escaping @Sendable (String) -> Void
@@ -98,7 +98,7 @@ package final class HostBase: Sendable {
     deinit { stop() }
 
     /// Call it before the data directory is unlocked.
-    package func stop() {
+    func stop() {
         network.stop()
         store.stop()
         registers.stop()
@@ -115,7 +115,7 @@ package final class HostBase: Sendable {
     }
 
     /// How a shard starts that the directory has given this host; `nil` for any other one.
-    package func intent(for shard: Int) -> ShardSupervisor.Intent? {
+    func intent(for shard: Int) -> ShardSupervisor.Intent? {
         guard let directory = store.directory, let known = directory.layout.shard(shard), known.seat(of: id) != nil,
             !supervisor.hasStarted(shard)
         else { return nil }

@@ -15,7 +15,7 @@ package final class HostLinks: Sendable {
 
     private let base: HostBase
 
-    package init(_ base: HostBase, user: ShardHost.User?, schema: ServiceSchema? = nil) throws(TriremeError) {
+    init(_ base: HostBase, user: ShardHost.User?, schema: ServiceSchema? = nil) throws(TriremeError) {
         let file = Shared(base.configuration)
         (self.base, local, id, self.user, self.file, self.schema) = (base, base.supervisor, base.id, user, file, schema)
         usage = base.configuration.rangesFollowSeconds == nil ? nil : UsageCounter()

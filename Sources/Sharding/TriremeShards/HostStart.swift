@@ -3,6 +3,7 @@ import Logging
 import TriremeControl
 import TriremeCore
 import TriremeExecution
+import TriremeRuntime
 
 package struct HostStart: Sendable {
     let configuration: Configuration
@@ -21,22 +22,27 @@ package struct HostStart: Sendable {
     /// Set for a service with transactions.
     var transactions: TransactionCoding.Encoder?
     /// Set for a service whose ranges can move.
-    var moves: TransactionCoding.Encoder?
+    package var moves: TransactionCoding.Encoder?
     var schema: ServiceSchema?
     /// Set for a `CommutingService`.
     var hasShares: Bool = false
-    package var wording: Wording = .swift
+    package var wording: Wording
+    /// Its callers are remote, it answers the operator itself, and its logger never waits.
+    let isDaemon: Bool
 
     package init(
         _ configuration: Configuration, _ id: Int, _ dataDirectory: String, _ format: Bool, _ joins: Bool,
-        _ user: ShardHost.User?, _ logger: Logger, _ onFailure: ShardHost.FailureHandler?
+        _ user: ShardHost.User?, _ logger: Logger, _ onFailure: ShardHost.FailureHandler?, isDaemon: Bool = false
     ) {
-        (self.configuration, self.id, self.dataDirectory) = (configuration, id, absolute(dataDirectory))
+        (self.isDaemon, wording) = (isDaemon, isDaemon ? .command : .swift)
+        (self.configuration, self.id, self.dataDirectory) = (
+            configuration, id, isDaemon ? dataDirectory : absolute(dataDirectory)
+        )
         (self.format, self.joins, self.user, self.replicaLogger, self.onFailure) = (
             format, joins, user, logger, onFailure
         )
         // Without a thread for it, no replica will start either.
-        log = try? ReplicaLog(logger)
+        log = isDaemon ? nil : try? ReplicaLog(logger)
         self.logger = log?.relayed ?? logger
         lead = HostLead { configuration }
     }
@@ -71,22 +77,31 @@ package struct ShardStart: Sendable {
     package typealias Starter = @Sendable (ShardStart) async throws(TriremeError) -> Replica
 
     let part: HostPlan.Part
-    let mode: HostDirectory.Mode
-    let beforeVoting: @Sendable () -> String?
-    let lead: HostLead
-    let keeping: HostKeepers
-    let logger: Logger
-    let wording: Wording
-    let onFailure: @Sendable (TriremeError) async -> Void
+    var logger: Logger
+    var onFailure: (@Sendable (TriremeError) async -> Void)?
+    var goesOn: @Sendable (StartProgress) -> Bool = { _ in true }
+    private let mode: HostDirectory.Mode
+    private let beforeVoting: @Sendable () -> String?
+    private let host: HostStart
+    private let keeping: HostKeepers
+
+    init(_ incarnation: ShardSupervisor.Incarnation, mode: HostDirectory.Mode, _ host: HostStart, keeping: HostKeepers)
+    {
+        (part, beforeVoting, logger) = (
+            incarnation.part, incarnation.beforeVoting, incarnation.part.logger(host.replicaLogger)
+        )
+        (self.mode, self.host, self.keeping) = (mode, host, keeping)
+    }
 
     package var id: Int { part.shard }
     package var isWitness: Bool { part.configuration.member(part.member)?.role == .witness }
 
     package func replica(_ machine: StateMachines) async throws(TriremeError) -> Replica {
-        try await Replica(
+        var start = ReplicaStart(
             part.configuration, id: part.member, dataDirectory: part.directory, format: mode.formats,
-            joins: mode.joins, machine: machine, placement: part.placement,
-            beforeVoting: beforeVoting, lead: lead, keeping: keeping, logger: logger, wording: wording,
-            onFailure: onFailure)
+            joins: mode.joins, machine: machine, logger: logger)
+        (start.placement, start.beforeVoting, start.keeping) = (part.placement, beforeVoting, keeping)
+        (start.lead, start.wording, start.opensControl) = (host.lead, host.wording, !host.isDaemon)
+        return try await Replica(start, onFailure: onFailure, goesOn: goesOn)
     }
 }

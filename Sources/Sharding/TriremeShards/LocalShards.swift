@@ -1,37 +1,56 @@
-// Runs an embedded host's replicas under its supervisor, from tasks.
+// Founds, starts, restarts and stops the replicas of one host under its supervisor, in the library and in `trireme serve`.
 import Glibc
 import Synchronization
 import TriremeCore
 import TriremePlacement
 import TriremeServer
 
-final class LocalShards: HostRunner {
+final class LocalShards: Sendable {
+    /// Where the replicas' state machines come from.
+    enum Source: Sendable {
+        case service(ShardStart.Starter)
+        case front(any HostFront)
+    }
+    private struct State {
+        var present: Configuration
+        /// `nil` before the first start, and once the host has stopped.
+        var source: Source?
+        var isEnding: Bool = false
+        /// The shards that have left this host, until their replicas have ended.
+        var dismissed: Set<Int> = []
+    }
+
     let start: HostStart
     let base: HostBase
-    private let starting: ShardStart.Starter
-    private let present: Mutex<Configuration>
+    private let state: Mutex<State>
     var supervisor: ShardSupervisor { base.supervisor }
+    var isEnding: Bool { state.withLock { $0.isEnding } }
+    private var present: Configuration { state.withLock { $0.present } }
+    private var front: (any HostFront)? {
+        guard case .front(let front) = state.withLock({ $0.source }) else { return nil }
+        return front
+    }
 
-    init(_ start: HostStart, starting: @escaping ShardStart.Starter) async throws(TriremeError) {
-        guard !start.format || !start.joins else {
-            throw TriremeError(
-                .invalidArgument, "format may found a cluster, and joins never does: set one of them"
-            )
+    /// Opens the host's directory and ports, and starts no shard. Uses the disk.
+    init(_ start: HostStart, _ present: Configuration, plan: HostPlan) throws(TriremeError) {
+        base = try HostBase(
+            start.configuration, present, plan: plan, dataDirectory: start.dataDirectory, format: start.format,
+            joins: start.joins, isDaemon: start.isDaemon
+        ) {
+            start.logger.warning("\($0)")
         }
-        let (parts, base) = try await awayFromTasks {
-            Result { () throws(TriremeError) in try Self.open(start) }
-        }.mapError { $0.worded(start.wording) }.get()
-        (self.start, self.starting, self.base) = (start, starting, base)
-        present = Mutex(base.configuration)
+        self.start = start
+        state = Mutex(State(present: present))
+    }
+
+    /// Starts the host's first shards side by side. It stops them all and throws if none starts.
+    func begin(_ parts: [HostPlan.Part], from source: Source, founding: Int? = nil) async throws(TriremeError) {
+        state.withLock { $0.source = source }
         let errors = await withTaskGroup { group in
             for part in parts {
-                group.addTask {
-                    (
-                        part.shard,
-                        await self.run(
-                            part, base.intent(for: part.shard) ?? .start(format: start.format, joins: start.joins))
-                    )
-                }
+                let asked: ShardSupervisor.Intent =
+                    part.shard == founding ? .found : .start(format: start.format, joins: start.joins)
+                group.addTask { [self] in (part.shard, await run(part, base.intent(for: part.shard) ?? asked)) }
             }
             return await group.reduce(into: [Int: TriremeError]()) { $0[$1.0] = $1.1 }
         }.sorted { $0.key < $1.key }
@@ -40,20 +59,6 @@ final class LocalShards: HostRunner {
             throw first
         }
         for (shard, error) in errors { report(error, of: shard) }
-    }
-
-    private static func open(_ start: HostStart) throws(TriremeError) -> ([HostPlan.Part], HostBase) {
-        let file = start.configuration
-        let present = try HostBase.configuration(from: file, host: start.id, dataDirectory: start.dataDirectory)
-        let plan = try HostPlan(present, host: start.id, dataDirectory: start.dataDirectory, isStarting: true)
-        let base = try HostBase(
-            file, present, plan: plan, dataDirectory: start.dataDirectory, format: start.format, joins: start.joins,
-            isDaemon: false
-        ) {
-            start.logger.warning("\($0)")
-        }
-        plan.reserve()
-        return (plan.parts, base)
     }
 
     private func report(_ error: TriremeError, of shard: Int) {
@@ -66,83 +71,118 @@ final class LocalShards: HostRunner {
 
     // MARK: What the directory asks for
 
-    func adopt(_ configuration: Configuration) { present.withLock { $0 = configuration } }
-
-    func start(_ part: HostPlan.Part, of configuration: Configuration, _ intent: ShardSupervisor.Intent) async {
-        if let error = await run(part, intent), !supervisor.hasStopped { report(error, of: part.shard) }
+    /// Takes the hosts and shards in force. Calls come one at a time.
+    func adopt(_ configuration: Configuration) throws(TriremeError) {
+        try front?.adopt(configuration)
+        state.withLock { $0.present = configuration }
     }
-    func stop(shard: Int) async { await supervisor.replicas[shard]?.stop(within: .seconds(2)) }
 
-    // MARK: Starts
+    func start(_ part: HostPlan.Part, _ intent: ShardSupervisor.Intent) async {
+        guard let error = await run(part, intent), !isEnding, !supervisor.hasStopped else { return }
+        report(error, of: part.shard)
+    }
 
-    /// Lists the shards that are new to this host.
+    /// Returns once the shard's replica has closed its files.
+    func stop(shard: Int) async {
+        guard let front else { return await supervisor.replicas[shard]?.stop(within: .seconds(2)) ?? () }
+        state.withLock { _ = $0.dismissed.insert(shard) }
+        while supervisor[shard]?.isClaimed == true { try? await Task.sleep(for: .milliseconds(20)) }
+        state.withLock { _ = $0.dismissed.remove(shard) }
+        front.drop(shard: shard)
+    }
+
+    // MARK: What the operator asks for
+
     private func plan() async throws(TriremeError) -> [HostPlan.Part] {
-        let file = present.withLock { $0 }
-        return try await awayFromTasks { [self] in
+        try await awayFromTasks { [start, present] in
             Result { () throws(TriremeError) in
-                let parts = try HostPlan.reserving(file, host: start.id, dataDirectory: start.dataDirectory).parts
-                try supervisor.list(parts.filter { supervisor[$0.shard] == nil }, of: file)
-                return parts
+                try HostPlan.reserving(present, host: start.id, dataDirectory: start.dataDirectory).parts
             }
         }.get()
+    }
+    /// Records a shard that this host may have got while it runs, and starts it.
+    private func listAndRun(_ part: HostPlan.Part, _ intent: ShardSupervisor.Intent) async throws(TriremeError) {
+        try await awayFromTasks { [supervisor, present] in
+            Result { () throws(TriremeError) in try supervisor.list([part], of: present) }
+        }.get()
+        if let error = await run(part, intent) { throw error }
     }
 
     func restart(_ shard: Int, joins: Bool) async throws(TriremeError) {
         // This host learns of a member that was just added through the directory.
         let end = ContinuousClock.now + .seconds(joins ? 3 : 0)
-        while .now < end, !Task.isCancelled,
-            present.withLock({ $0.shard(shard).map { $0.seat(of: start.id) == nil } }) == true
-        {
+        while .now < end, !Task.isCancelled, present.shard(shard).map({ $0.seat(of: start.id) == nil }) == true {
             try? await Task.sleep(for: .milliseconds(50))
         }
         guard let part = try await plan().first(where: { $0.shard == shard }) else {
-            let file = present.withLock { $0 }
+            let file: Configuration = present
             throw TriremeError(
                 .invalidArgument,
                 joins && file.shard(shard) != nil
                     ? "shard \(shard) has no member on host \(start.id): add one at a host of that shard, and then repeat this"
                     : file.absence(ofShard: shard, at: start.id))
         }
-        if let error = await run(part, base.intent(for: shard) ?? .start(format: start.format && !joins, joins: joins))
-        {
-            throw error
-        }
+        try await listAndRun(part, base.intent(for: shard) ?? .start(format: start.format && !joins, joins: joins))
     }
 
-    /// Starts the shards that a configuration has added. Those that the directory has given this host start by themselves.
-    func startAdded(founding: Int?) async throws(TriremeError) {
+    /// Founds a shard that a configuration has added. Those that the directory has given this host start by themselves.
+    ///
+    /// - Parameter startsOthers: whether the other added shards start too, as ones that exist already.
+    /// - Returns: the shards that have not started here.
+    func startAdded(founding: Int?, startsOthers: Bool) async throws(TriremeError) -> [Int] {
+        let parts: [HostPlan.Part] = try await plan()
         var failure: TriremeError?
-        for part in try await plan()
-        where base.intent(for: part.shard) == nil
-            && (part.shard == founding ? supervisor.replicas[part.shard] == nil : supervisor[part.shard] == nil)
-        {
-            let error = await run(part, part.shard == founding ? .found : .start(format: false, joins: false))
-            failure = failure ?? error
+        for part in parts where base.intent(for: part.shard) == nil {
+            let isFounded: Bool = part.shard == founding
+            guard isFounded ? !runs(part.shard) : startsOthers && supervisor[part.shard] == nil else { continue }
+            do { try await listAndRun(part, isFounded ? .found : .start(format: false, joins: false)) } catch {
+                failure = failure ?? error
+            }
         }
         if let failure { throw failure }
+        return parts.map(\.shard).filter { supervisor[$0] == nil }
     }
 
+    /// Behind a front, a shard is claimed for as long as it runs. Otherwise only while it starts, and a second start is refused then.
+    private func runs(_ shard: Int) -> Bool {
+        front == nil ? supervisor.replicas[shard] != nil : supervisor[shard]?.isClaimed == true
+    }
+
+    // MARK: One start
+
+    /// With a front it returns at once, and the front hears how the start ends.
     private func run(_ part: HostPlan.Part, _ intent: ShardSupervisor.Intent) async -> TriremeError? {
         let incarnation: ShardSupervisor.Incarnation
         do { incarnation = try supervisor.begin(part, intent) } catch { return error }
-        defer { incarnation.release() }
-        await incarnation.stopFormer(within: .seconds(2))
-        let noteFailure = incarnation.noteFailure
-        let onFailure: @Sendable (TriremeError) async -> Void = { [handler = start.onFailure] error in
-            let error = part.explain(error)
-            if await awayFromTasks({ noteFailure(error) }) { await handler?(part.shard, error) }
+        // After the claim: either the host's end sees that, or this start sees the end.
+        switch state.withLock({ $0.isEnding ? nil : $0.source }) {
+        case .service(let starting):
+            defer { incarnation.release() }
+            return await run(incarnation, by: starting)
+        case .front(let host):
+            let front: any ShardFront = host.attach(to: incarnation, of: present)
+            Task.detached { [self] in
+                await run(incarnation, behind: front)
+                incarnation.release()
+            }
+            return nil
+        case nil:
+            incarnation.release()
+            return supervisor.stopped
         }
-        do throws(TriremeError) {
-            let mode = try await awayFromTasks { Result { () throws(TriremeError) in try incarnation.mode() } }.get()
-            let replica = try await starting(
-                ShardStart(
-                    part: part, mode: mode, beforeVoting: incarnation.beforeVoting, lead: start.lead,
-                    keeping: base.keepers, logger: part.logger(start.replicaLogger), wording: start.wording,
-                    onFailure: onFailure))
-            await awayFromTasks { incarnation.noteStarted() }
-            do throws(TriremeError) { try incarnation.route(to: replica) } catch {
-                await awayFromTasks { replica.stop() }
-                throw error
+    }
+
+    private func run(_ incarnation: ShardSupervisor.Incarnation, by starting: ShardStart.Starter) async -> TriremeError?
+    {
+        let (part, noteFailure) = (incarnation.part, incarnation.noteFailure)
+        do {
+            _ = try await open(incarnation) { (shard) throws(TriremeError) in
+                var shard: ShardStart = shard
+                shard.onFailure = { [handler = start.onFailure] error in
+                    let error = part.explain(error)
+                    if await awayFromTasks({ noteFailure(error) }) { await handler?(part.shard, error) }
+                }
+                return try await starting(shard)
             }
             incarnation.noteServing()
             return nil
@@ -154,10 +194,69 @@ final class LocalShards: HostRunner {
         }
     }
 
+    /// The shard stays claimed until its ports and files are free.
+    private func run(_ incarnation: ShardSupervisor.Incarnation, behind front: any ShardFront) async {
+        let end: @Sendable () -> ShardEnd? = { [self, shard = incarnation.part.shard] in
+            state.withLock { $0.isEnding ? .hostEnds : $0.dismissed.contains(shard) ? .dismissed : nil }
+        }
+        do {
+            let replica: Replica = try await open(incarnation) { (shard) throws(TriremeError) in
+                var shard: ShardStart = shard
+                shard.logger = front.logger
+                shard.goesOn = {
+                    front.note($0)
+                    return end() == nil
+                }
+                return try await shard.replica(front.makeMachine())
+            }
+            await awayFromTasks {
+                let outcome = Result { try front.serve(replica, until: end) }
+                incarnation.stopRouting()
+                replica.stop()
+                // Only now, since whoever hears of it may start the shard again at once.
+                if case .failure(let error) = outcome { front.note(failure: error) }
+            }
+        } catch {
+            if end() == nil || error.code != .stopped { await awayFromTasks { front.note(failure: error) } }
+        }
+    }
+
+    /// Starts a shard's replica as its directory allows, and routes commands to it.
+    private func open(
+        _ incarnation: ShardSupervisor.Incarnation, starting: (ShardStart) async throws(TriremeError) -> Replica
+    ) async throws(TriremeError) -> Replica {
+        await incarnation.stopFormer(within: .seconds(2))
+        let mode = try await awayFromTasks { Result { () throws(TriremeError) in try incarnation.mode() } }.get()
+        let replica: Replica = try await starting(ShardStart(incarnation, mode: mode, start, keeping: base.keepers))
+        await awayFromTasks { incarnation.noteStarted() }
+        do throws(TriremeError) { try incarnation.route(to: replica) } catch {
+            await awayFromTasks { replica.stop() }
+            throw error
+        }
+        return replica
+    }
+
     // MARK: The end
 
+    /// Has the fronts end their replicas side by side, and waits for them. Returns the shards that are stuck.
+    func endFronts(within timeout: Duration) -> [Int] {
+        state.withLock { $0.isEnding = true }
+        let deadline = ContinuousClock.now + timeout
+        while true {
+            let claimed: [Int] = supervisor.shards.filter(\.isClaimed).map(\.id)
+            guard !claimed.isEmpty, .now < deadline else { return claimed }
+            usleep(10_000)
+        }
+    }
+
+    private func retire() -> (replicas: [Replica], directory: HostDirectory?) {
+        let retired = supervisor.retire()
+        // A front refers to this host.
+        extendLifetime(state.withLock { $0.source.take() })
+        return retired
+    }
     func stop() {
-        let (replicas, directory) = supervisor.retire()
+        let (replicas, directory) = retire()
         base.stop()
         supervisor.listeners?.stop()
         for replica in replicas { replica.stop() }
@@ -166,13 +265,14 @@ final class LocalShards: HostRunner {
     }
     func waitForStarts() { while supervisor.shards.contains(where: \.isClaimed) { usleep(1_000) } }
     func stop(within timeout: Duration) async {
-        let (replicas, directory) = supervisor.retire()
+        let (replicas, directory) = retire()
         await withDiscardingTaskGroup { group in
             for replica in replicas { group.addTask { await replica.stop(within: timeout) } }
         }
         await awayFromTasks { [self] in
             base.stop()
-            waitForStarts()
+            // A front's starts have ended before, and a disk that hangs must not keep its process.
+            if !isEnding { waitForStarts() }
             supervisor.listeners?.stop()
             start.log?.flush()
         }

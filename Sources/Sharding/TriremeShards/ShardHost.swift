@@ -1,5 +1,6 @@
 // What a service with shards embeds: the replicas of one host, and the way to all other shards.
 import Logging
+import Synchronization
 import TriremeExecution
 
 /// One host of a cluster with shards. It runs a replica of each shard that lists it, and sends a command to the shard of its key, here or on
@@ -32,9 +33,10 @@ public final class ShardHost: Sendable {
     /// Which of the configuration's members this host is.
     public let id: Int
     let local: LocalShards
-    let links: HostLinks
-    let steward: Steward
-    private let control: EmbeddedControl?
+    package let links: HostLinks
+    package let steward: Steward
+    private let control: Mutex<EmbeddedControl?> = Mutex(nil)
+    package var base: HostBase { local.base }
     package var router: ShardRouter { links.router }
 
     /// Starts the host's shards side by side, and returns when each of them runs or has failed.
@@ -74,25 +76,58 @@ public final class ShardHost: Sendable {
             })
     }
 
-    package init(_ start: HostStart, starting: @escaping ShardStart.Starter) async throws(TriremeError) {
+    package convenience init(_ start: HostStart, starting: @escaping ShardStart.Starter) async throws(TriremeError) {
         guard start.configuration.rangesFollowSeconds == nil || start.moves != nil else {
             throw TriremeError(
                 .invalidConfiguration,
                 "rangesFollowSeconds is set, and only the ranges of a MovableService can move: make the service one, or take the setting out"
             )
         }
-        let local = try await LocalShards(start, starting: starting)
-        (self.local, configuration, id) = (local, start.configuration, start.id)
-        let links = try HostLinks(local.base, user: start.user, schema: start.schema)
-        (self.links, steward) = (
-            links,
-            Steward(
-                local.base, links, moves: start.moves.map { Coordinator(links.router, $0) }, hasShares: start.hasShares,
-                logger: start.logger)
-        )
-        control = start.configuration.isOperable ? EmbeddedControl(local, links, steward) : nil
+        guard !start.format || !start.joins else {
+            throw TriremeError(.invalidArgument, "format may found a cluster, and joins never does: set one of them")
+        }
+        let (parts, local) = try await awayFromTasks {
+            Result { () throws(TriremeError) in
+                let present = try HostBase.configuration(
+                    from: start.configuration, host: start.id, dataDirectory: start.dataDirectory)
+                let plan = try HostPlan(present, host: start.id, dataDirectory: start.dataDirectory, isStarting: true)
+                let local = try LocalShards(start, present, plan: plan)
+                plan.reserve()
+                return (plan.parts, local)
+            }
+        }.mapError { $0.worded(start.wording) }.get()
+        try self.init(local)
+        try await local.begin(parts, from: .service(starting))
+        if start.configuration.isOperable { control.withLock { $0 = EmbeddedControl(local, links, steward) } }
         steward.start(local)
     }
+
+    /// For a program with a ``HostFront``. It opens the host's directory and ports, and ``begin(_:behind:founding:)`` starts the shards.
+    ///
+    /// - Parameter present: the start's configuration, with the directory's hosts and shards. `plan` is made from it.
+    package convenience init(opening start: HostStart, _ present: Configuration, plan: HostPlan) throws(TriremeError) {
+        try self.init(try LocalShards(start, present, plan: plan))
+    }
+
+    private init(_ local: LocalShards) throws(TriremeError) {
+        let (start, links) = (
+            local.start, try HostLinks(local.base, user: local.start.user, schema: local.start.schema)
+        )
+        (self.local, self.links, configuration, id) = (local, links, start.configuration, start.id)
+        steward = Steward(
+            local.base, links, moves: start.moves.map { Coordinator(links.router, $0) }, hasShares: start.hasShares,
+            logger: start.logger)
+    }
+
+    /// Starts the shards of the plan without waiting for them, and from then on follows the directory.
+    package func begin(_ plan: HostPlan, behind front: some HostFront, founding: Int?) async throws(TriremeError) {
+        try await local.begin(plan.parts, from: .front(front), founding: founding)
+        steward.start(local)
+    }
+    /// Whether ``endFronts(within:)`` was called.
+    package var isEnding: Bool { local.isEnding }
+    /// Ends the replicas behind their fronts. Returns the shards that are stuck. If there are none, the host may stop.
+    package func endFronts(within timeout: Duration) -> [Int] { local.endFronts(within: timeout) }
 
     /// Which shard owns each key, as far as this host has learnt of moves.
     public var map: ShardMap { router.map }
@@ -179,11 +214,19 @@ public final class ShardHost: Sendable {
     /// - Parameter founding: the operator's word that this added shard has never run, on any host.
     /// - Throws: `invalidConfiguration` where other shards or ranges have changed; or what the start of a new replica throws.
     public func reload(_ configuration: Configuration, founding: Int? = nil) async throws(TriremeError) {
+        try await adopt(configuration, founding: founding)
+        _ = try await local.startAdded(founding: founding, startsOthers: true)
+    }
+    /// Takes a configuration that the operator has changed, and starts nothing.
+    package func adopt(_ configuration: Configuration, founding: Int?) async throws(TriremeError) {
         if let founding { try configuration.checkMayFound(added: founding, at: id) }
         try local.start.checkReach(in: configuration)
         let present = try await steward.reload(configuration)
         if let founding { try present.checkMayFound(added: founding, at: id) }
-        try await local.startAdded(founding: founding)
+    }
+    /// Founds one added shard, if any. Returns those of this host that have not started here.
+    package func found(added shard: Int?) async throws(TriremeError) -> [Int] {
+        try await local.startAdded(founding: shard, startsOthers: false)
     }
 
     /// Reads the files that `usersFile` and `tls` name again, for remote clients and other hosts.
@@ -193,7 +236,7 @@ public final class ShardHost: Sendable {
     ///
     /// A replica that ``restart(shard:joins:)`` is starting meanwhile ends before that call throws.
     public func stop() {
-        control?.close()
+        control.withLock { $0 }?.close()
         local.stop()
         Task { [router] in await router.close(timeout: .seconds(1)) }
     }
@@ -208,7 +251,7 @@ public final class ShardHost: Sendable {
     package func waitForStarts() { local.waitForStarts() }
     /// Ends each replica as ``Replica/stop(within:)`` does, all side by side. It also waits for a restart in progress.
     public func stop(within timeout: Duration) async {
-        control?.close()
+        control.withLock { $0 }?.close()
         await local.stop(within: timeout)
         await router.close(timeout: min(timeout, .seconds(1)))
     }

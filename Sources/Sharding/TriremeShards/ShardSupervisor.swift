@@ -96,7 +96,7 @@ package final class ShardSupervisor: Sendable {
             .stopped, "shard \(shard) does not run on this host at present, and has no other member: start it again")
     }
 
-    private var stopped: TriremeError {
+    var stopped: TriremeError {
         TriremeError(
             .stopped,
             callersAreRemote ? "this host is ending: ask another one" : "the host has stopped: start another one")
@@ -105,7 +105,7 @@ package final class ShardSupervisor: Sendable {
     // MARK: Starts and the end
 
     /// Records shards that the host has got while it runs. It reads their disks.
-    package func list(_ parts: [HostPlan.Part], of file: Configuration) throws(TriremeError) {
+    func list(_ parts: [HostPlan.Part], of file: Configuration) throws(TriremeError) {
         guard let directory = state.withLock({ $0.directory }) else { throw stopped }
         for part in parts { directory.list(part.shard, at: part.directory, file) }
     }
@@ -139,7 +139,7 @@ package final class ShardSupervisor: Sendable {
     }
 
     /// Claims a shard for one start. Its earlier replica gets no more commands.
-    package func begin(_ part: HostPlan.Part, _ intent: Intent) throws(TriremeError) -> Incarnation {
+    func begin(_ part: HostPlan.Part, _ intent: Intent) throws(TriremeError) -> Incarnation {
         try state.withLock { (state) throws(TriremeError) in
             let last = state.slots[part.shard]
             guard last?.status.isClaimed != true else {
@@ -154,7 +154,7 @@ package final class ShardSupervisor: Sendable {
     }
 
     /// Refuses further starts and commands. The caller stops the replicas and the listeners, and keeps the directory until then.
-    @discardableResult package func retire() -> (replicas: [Replica], directory: HostDirectory?) {
+    func retire() -> (replicas: [Replica], directory: HostDirectory?) {
         state.withLock { state in
             for directory in exchange(&state.placed, with: []) { RunningShards[directory] = nil }
             return (state.slots.values.compactMap { $0.replica ?? $0.former }, state.directory.take())
@@ -190,7 +190,7 @@ extension ShardSupervisor {
         }
 
         /// Uses the disk.
-        package func mode() throws(TriremeError) -> HostDirectory.Mode {
+        func mode() throws(TriremeError) -> HostDirectory.Mode {
             switch intent {
             case .start(let format, let joins): try directory.mode(of: part, format: format, joins: joins)
             case .found: try directory.mode(ofAdded: part)
@@ -198,15 +198,15 @@ extension ShardSupervisor {
         }
 
         /// For the replica's parameter of this name.
-        package var beforeVoting: @Sendable () -> String? {
+        var beforeVoting: @Sendable () -> String? {
             { [weak directory, shard = part.shard] in directory?.endFounding(of: shard) }
         }
 
         /// The replica has opened its directory. Uses the disk.
-        package func noteStarted() { directory.noteStarted(part.shard) }
+        func noteStarted() { directory.noteStarted(part.shard) }
 
         /// Sends the replica the commands of this host and of remote clients. After an error the caller stops it.
-        package func route(to replica: Replica) throws(TriremeError) {
+        func route(to replica: Replica) throws(TriremeError) {
             try supervisor.listeners?.serve(shard: part.shard, replica)
             try supervisor.state.withLock { (state) throws(TriremeError) in
                 guard state.directory != nil else { throw supervisor.stopped }
@@ -224,10 +224,10 @@ extension ShardSupervisor {
         }
 
         /// The replica is released outside the lock, since its end waits for its disk.
-        package func stopRouting() { _ = change { $0.replica.take() } }
+        func stopRouting() { _ = change { $0.replica.take() } }
 
         /// Allows the shard's next start.
-        package func release() { change { $0.status.isClaimed = false } }
+        func release() { change { $0.status.isClaimed = false } }
 
         private func change<Value: Sendable>(_ body: (inout Slot) -> Value) -> Value {
             supervisor.state.withLock { state in

@@ -95,13 +95,13 @@ final class ReplicaHandle: @unchecked Sendable {
         _ configuration: Configuration, _ options: trireme_options, in directory: String, _ machines: StateMachines,
         _ notices: Notices
     ) throws(TriremeError) -> Replica {
-        let host = try ReplicaHost.start(
-            configuration, replica: Int(options.id), dataDirectory: directory,
+        var start = ReplicaStart(
+            configuration, id: Int(options.id), dataDirectory: directory,
             format: Int(options.flags) & TRIREME_FORMAT != 0, joins: Int(options.flags) & TRIREME_JOIN != 0,
-            machine: machines, countersPath: directory + "/counters", logger: notices.logger, wording: .c,
-            onFailure: { notices.tell(failure: $0) })
-        host.operatorAccess.open(to: host, directory: directory, logger: host.logger)
-        return try Replica(host, configuration, dataDirectory: directory)
+            machine: machines, logger: notices.logger)
+        start.wording = .c
+        start.onFailure = { notices.tell(failure: $0) }
+        return try Replica(blocking: start)
     }
 
     var isOfHost: Bool { notices == nil }

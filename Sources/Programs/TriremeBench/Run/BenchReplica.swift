@@ -69,12 +69,12 @@ package struct BenchReplica {
             let (source, reads) = (commands(), reads(page))
             var logger = Logger(label: "trireme")
             if isQuiet { logger.logLevel = .warning }
-            let host = try ReplicaHost.start(
-                configuration, replica: replica, dataDirectory: dataDirectory, format: true,
-                machine: service.machine(page, configuration.partitions),
-                diskDelayNanoseconds: diskDelayNanoseconds,
-                countersPath: countersPath,
-                replicasHere: replicasHere ?? configuration.members.count, logger: logger)
+            var start = ReplicaStart(
+                configuration, id: replica, dataDirectory: dataDirectory, format: true,
+                machine: service.machine(page, configuration.partitions), logger: logger)
+            (start.diskDelayNanoseconds, start.countersPath) = (diskDelayNanoseconds, countersPath)
+            start.replicasHere = replicasHere ?? configuration.members.count
+            let host = try ReplicaHost.start(start)
             if clients == .inprocess {
                 try AgentLoad(page: page, source: source, plan: plan, reads: reads).start(at: host)
             }

@@ -164,10 +164,10 @@ package struct RecoveryBench {
         configuration.segments = geometry.segments
         configuration.segmentMebibytes = geometry.segmentBytes >> 20
         func start(format: Bool) throws -> ReplicaHost {
-            try ReplicaHost.start(
-                configuration, replica: 0, dataDirectory: path, format: format,
-                machine: StateMachines(Counter()),
-                countersPath: nil, replicasHere: 1)
+            var start = ReplicaStart(
+                configuration, id: 0, dataDirectory: path, format: format, machine: StateMachines(Counter()))
+            (start.countersPath, start.replicasHere) = (nil, 1)
+            return try ReplicaHost.start(start)
         }
         var load = CounterLoad(lane: 0, commandBytes: Self.commandBytes)
         let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: 64 * Self.commandBytes, alignment: 64)

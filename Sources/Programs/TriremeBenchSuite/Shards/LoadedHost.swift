@@ -35,10 +35,11 @@ package struct LoadedHost: Sendable {
         let service = BenchService.counter
         var logger = Logger(label: "trireme")
         logger.logLevel = .warning
-        let replica = try ReplicaHost.start(
-            part.configuration, replica: part.member, dataDirectory: part.directory, format: true,
-            machine: service.machine(page, 1),
-            countersPath: counters(of: part.shard), placement: part.placement, logger: part.logger(logger))
+        var start = ReplicaStart(
+            part.configuration, id: part.member, dataDirectory: part.directory, format: true,
+            machine: service.machine(page, 1), logger: part.logger(logger))
+        (start.countersPath, start.placement) = (counters(of: part.shard), part.placement)
+        let replica = try ReplicaHost.start(start)
         try AgentLoad(page: page, source: service.source(part.member, Self.commandBytes), plan: LoadPlan()).start(
             at: replica)
         page.isReady = true

@@ -82,10 +82,10 @@ package final class StateCluster {
         let plan = LoadPlan(
             offset: Double(replica) / Double(lanes), isActive: replica < lanes)
         try FileManager.default.createDirectory(atPath: path(replica), withIntermediateDirectories: true)
-        let host = try ReplicaHost.start(
-            configuration, replica: replica, dataDirectory: path(replica), format: format,
-            machine: service.machine(watch),
-            countersPath: path(replica) + "/counters", replicasHere: options.replicas)
+        var start = ReplicaStart(
+            configuration, id: replica, dataDirectory: path(replica), format: format, machine: service.machine(watch))
+        start.replicasHere = options.replicas
+        let host = try ReplicaHost.start(start)
         hosts[replica] = host
         try AgentLoad(page: page, source: source, plan: plan, recorder: { watch.recorder }).start(at: host)
     }

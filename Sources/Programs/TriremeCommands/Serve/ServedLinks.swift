@@ -9,19 +9,18 @@ final class ServedLinks: Sendable {
     private static let transactionTimeout: Duration = .seconds(5)
 
     let signals: ShardSignals
-    let base: HostBase
-    let steward: Steward
+    private let base: HostBase
     let redis: RespClusterHost
     let ports: RespHostPorts
-    let links: HostLinks
+    private let links: HostLinks
     private let coordinator: Coordinator
     private let hasUser: Bool
     private let logger: Logger
     /// Why this host takes no transactions.
     private let obstacle: Mutex<String?> = Mutex(nil)
 
-    init(_ base: HostBase, user: ShardHost.User?, access: any RespAccess, logger: Logger) throws(TriremeError) {
-        let (file, network) = (base.configuration, base.network)
+    init(_ host: ShardHost, hasUser: Bool, access: any RespAccess, logger: Logger) throws(TriremeError) {
+        let (base, file, network) = (host.base, host.base.configuration, host.base.network)
         let isInUse: @Sendable () -> Bool = { network.version > 0 }
         let gossip = RespGossip(isInUse: isInUse) { host, probe, timeout, settle in
             network.health(of: host) == .dead
@@ -35,11 +34,10 @@ final class ServedLinks: Sendable {
             .init(
                 divert: { [weak redis] in redis?.divert($0, $1) },
                 isBusy: { [weak ports] in await ports?.isBusy($0) == true }))
-        links = try HostLinks(base, user: user)
+        links = host.links
         coordinator = Coordinator(links.router, .init())
-        steward = Steward(base, links, moves: file.partitions == 1 ? coordinator : nil, logger: logger)
         signals = ShardSignals { [weak redis] in redis?.note($1, of: $0) }
-        (self.base, self.redis, hasUser, self.logger) = (base, redis, user != nil, logger)
+        (self.base, self.redis, self.hasUser, self.logger) = (base, redis, hasUser, logger)
         redis.usage = links.usage
         redis.lateReplies = { [signals] in signals[$0].lateReplies }
         if file.partitions == 1 {
@@ -55,9 +53,8 @@ final class ServedLinks: Sendable {
         reviewReach(file)
     }
 
-    var supervisor: ShardSupervisor { base.supervisor }
-    var atlas: ShardAtlas { links.router.atlas }
-    var configuration: Configuration { links.configuration }
+    private var supervisor: ShardSupervisor { base.supervisor }
+    private var configuration: Configuration { links.configuration }
 
     /// Why the hosts of this file could not finish each other's transactions; `nil` where they could.
     static func obstacle(in file: Configuration) -> String? {
@@ -100,16 +97,4 @@ final class ServedLinks: Sendable {
         reviewReach(file)
     }
 
-    func reloadAccess() {
-        // The host's own reload has reported the same errors.
-        try? supervisor.listeners?.reloadAccess()
-    }
-
-    func stop() {
-        ports.stop()
-        base.stop()
-        supervisor.retire()
-        supervisor.listeners?.stop()
-        blocking { [links] in await links.router.close(timeout: .milliseconds(200)) }
-    }
 }

@@ -1,88 +1,59 @@
-// One replica of `trireme serve` from its start to its end, with its key-value store, its RESP port and its control. It is the process's
-// only one, or one shard of a host.
+// What `trireme serve` attaches to one replica: its key-value store, its RESP port and its control. The replica is the process's only one, or
+// one shard of a host.
 import Logging
 import Trireme
 import TriremeAccess
 import TriremeAdmin
 import TriremeControl
 import TriremeCore
+import TriremeExecution
 import TriremeKeyValue
 import TriremeRESP
 import TriremeRuntime
 import TriremeShards
 
-/// Whoever runs a ``ServedReplica``. All calls come from the thread that does.
-protocol ReplicaSupervisor {
-    /// Asked ten times a second while the replica starts.
-    mutating func goesOn(starting progress: StartProgress) -> Bool
-    /// The replica has opened its directory.
-    func started(_ host: ReplicaHost)
-    /// - Parameter address: where RESP clients can connect from now on; `nil` for a witness.
-    func serves(at address: String?)
-    func goesOn() -> Bool
-    /// Whether the directory has taken the replica off a host that goes on.
-    var isDismissed: Bool { get }
-    /// Called before anything is stopped, which may take long on a disk that fails.
-    func ends(failure: Sentence?)
-}
-
-extension ReplicaSupervisor {
-    var isDismissed: Bool { false }
-}
-
 struct ServedReplica: Sendable {
     struct Shard: Sendable {
-        let incarnation: ShardSupervisor.Incarnation
+        let id: Int
         let redis: RespClusterHost
         let ports: RespHostPorts
-        let signals: ShardSignals
-        let keepers: HostKeepers
+        let signal: ShardSignal
         /// The whole cluster file, with the members in force.
         let fileInForce: @Sendable () -> Configuration
 
-        var id: Int { incarnation.part.shard }
     }
 
-    var configuration: Configuration
-    let id: Int
-    let directory: String
+    private let configuration: Configuration
+    private let id: Int
     /// The cluster file, for messages.
-    let source: String
-    let mode: HostDirectory.Mode
-    let placement: Placement?
-    let access: Access
-    let logger: Logger
-    let site: AdminSite?
-    var shard: Shard?
+    private let source: String
+    private let access: Access
+    private let logger: Logger
+    private let site: AdminSite?
+    private let shard: Shard?
+    private let figures: [KeyValueFigures]
 
-    /// Returns when the supervisor says so, and everything is stopped.
+    init(
+        _ configuration: Configuration, id: Int, source: String, access: Access, logger: Logger, site: AdminSite?,
+        shard: Shard? = nil
+    ) {
+        (self.configuration, self.id, self.source, self.access) = (configuration, id, source, access)
+        (self.logger, self.site, self.shard) = (logger, site, shard)
+        figures = (0..<configuration.partitions).map { _ in KeyValueFigures() }
+    }
+
+    func makeMachine() -> StateMachines { .keyValue(configuration, figures, signal: shard?.signal) }
+
+    /// Returns once `end` gives a reason, and the ports are closed. The caller then stops the replica.
     ///
-    /// - Throws: where the replica cannot start, or has ended by itself.
-    func run(under supervisor: inout some ReplicaSupervisor) throws {
-        let figures = (0..<configuration.partitions).map { _ in KeyValueFigures() }
-        var isEnded = false
-        let host: ReplicaHost
-        do {
-            host = try ReplicaHost.start(
-                configuration, replica: id, dataDirectory: directory, format: mode.formats, joins: mode.joins,
-                machine: .keyValue(configuration, figures, signal: shard.map { $0.signals[$0.id] }),
-                countersPath: directory + "/counters",
-                placement: placement, logger: logger,
-                beforeVoting: { [shard] in shard?.incarnation.beforeVoting() }, keeping: shard?.keepers,
-                goesOn: {
-                    isEnded = isEnded || !supervisor.goesOn(starting: $0)
-                    return !isEnded
-                })
-        } catch {
-            guard isEnded, error.code == .stopped else { throw error }
-            return
-        }
-        defer { host.stop() }
-        supervisor.started(host)
-        if let shard, !host.isWitness {
-            try shard.incarnation.route(to: Replica(host, configuration, dataDirectory: directory))
-        }
-        defer { shard?.incarnation.stopRouting() }
+    /// - Parameters:
+    ///   - serves: told where RESP clients can connect from now on; `nil` for a witness.
+    ///   - ends: called before anything is stopped, which may take long on a disk that fails. It gets the replica's failure, if any.
+    /// - Throws: where the port cannot be opened, or the replica has ended by itself.
+    func serve(_ replica: Replica, until end: () -> ShardEnd?, serves: (String?) -> Void, ends: (Sentence?) -> Void)
+        throws
+    {
+        let (host, directory) = (replica.host, replica.dataDirectory)
         var addresses = try configuration.member(id)?.listeningAddresses().map { "\($0)" } ?? []
         if addresses.isEmpty {
             addresses = configuration.member(id)?.usualRespAddresses(host.board.report.members[id].address) ?? []
@@ -90,7 +61,7 @@ struct ServedReplica: Sendable {
         // A host has one respPort, also where it is a witness of some shards.
         let port = shard != nil && host.isWitness ? nil : configuration.member(id)?.respPort
         let server = try port.map { port in
-            let start = { try listen(at: addresses, port, after: $0, for: host, figures) }
+            let start = { try listen(at: addresses, port, after: $0, for: host) }
             return try shard.map { try $0.ports.open(Int(port), forShard: $0.id, start: start) } ?? start(nil)
         }
         server?.onEachThread { [placement = host.placement] in placement.confineFrontEnd() }
@@ -100,16 +71,20 @@ struct ServedReplica: Sendable {
         let control = ReplicaControl(
             host, directory: directory, logger: logger, lead: shard.map { HostLead(file: $0.fileInForce) })
         site?.control.attach(control)
-        supervisor.serves(at: server.map { Self.words(addresses, $0.port) })
+        serves(server.map { Self.words(addresses, $0.port) })
         var watch = AccessWatch(host, access, directory: directory)
         let store = StoreWatch(
             host, figures, server, mebibytes: configuration.storeMebibytes, directory: directory, logger: logger)
-        while supervisor.goesOn() {
+        var reason: ShardEnd? = end()
+        while reason == nil {
             store.review(for: site)
             watch.review()
             control.serve(milliseconds: host.isResting ? 250 : 100)
-            guard let failure = host.failure else { continue }
-            supervisor.ends(failure: failure)
+            guard let failure = host.failure else {
+                reason = end()
+                continue
+            }
+            ends(failure)
             if let shard {
                 shard.ports.noteEnd(ofShard: shard.id, hasLeft: host.wasRemoved)
                 if host.wasRemoved { blocking { await server?.retire(idleMilliseconds: 250, milliseconds: 6_000) } }
@@ -117,10 +92,10 @@ struct ServedReplica: Sendable {
             control.finish(serves: true)
             throw TriremeError(.stopped, failure)
         }
-        supervisor.ends(failure: nil)
-        if let shard { shard.ports.noteEnd(ofShard: shard.id, hasLeft: supervisor.isDismissed) }
+        ends(nil)
+        if let shard { shard.ports.noteEnd(ofShard: shard.id, hasLeft: reason == .dismissed) }
         // A transaction may wait 5 s for its locks.
-        let timeout = supervisor.isDismissed ? 6_000 : 2_000
+        let timeout = reason == .dismissed ? 6_000 : 2_000
         blocking { () async -> Void in
             await host.letGo(milliseconds: 1_000)
             // On a busy machine a client may stall for a while between an answer and its next command.
@@ -133,8 +108,7 @@ struct ServedReplica: Sendable {
     }
 
     private func listen(
-        at addresses: [String], _ port: UInt16, after former: RespServer?, for host: ReplicaHost,
-        _ figures: [KeyValueFigures]
+        at addresses: [String], _ port: UInt16, after former: RespServer?, for host: ReplicaHost
     ) throws -> RespServer {
         let clients = host.clients
         var settings = RespConfiguration()

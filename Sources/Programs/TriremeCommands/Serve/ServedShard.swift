@@ -1,55 +1,62 @@
-// One shard of `trireme serve`, on a thread of its own: whatever happens to it, the host's other shards go on.
-import Dispatch
+// The ports and the page of one shard in `trireme serve`. Whatever happens to it, the host's other shards go on.
 import Logging
+import Synchronization
 import Trireme
 import TriremeAdmin
 import TriremeCore
+import TriremeExecution
 import TriremeRuntime
 import TriremeShards
-import TriremeStorage
 
 /// Tells the supervisor, the pages and the log what its replica does.
-struct ServedShard: ReplicaSupervisor, Sendable {
-    let incarnation: ShardSupervisor.Incarnation
-    let host: ServedHost
-    let site: AdminSite
+final class ServedShard: ShardFront {
+    let logger: Logger
     let keys: KeyReload
-    let adminAddress: HostPort?
-    var watch: StartWatch
-
+    private let incarnation: ShardSupervisor.Incarnation
+    private let host: ServedHost
+    private let site: AdminSite
+    private let adminAddress: HostPort?
+    private let served: ServedReplica
+    private let watch: Mutex<StartWatch>
     private var id: Int { incarnation.part.shard }
 
-    /// It returns at once. The shard stays claimed until its ports and files are free.
-    func start(_ replica: @escaping @Sendable (HostDirectory.Mode) -> ServedReplica) {
-        DispatchQueue(label: "trireme-shard-\(id)").async {
-            var shard = self
-            do { try replica(incarnation.mode()).run(under: &shard) } catch {
-                ends(failure: (error as? TriremeError).map(incarnation.part.reason) ?? "\(error)", cause: error)
-            }
-            incarnation.release()
+    init(
+        _ incarnation: ShardSupervisor.Incarnation, at host: ServedHost, site: AdminSite, adminAddress: HostPort?,
+        logger: Logger
+    ) {
+        let (part, sharding) = (incarnation.part, host.sharding)
+        (self.incarnation, self.host, self.site, self.adminAddress) = (incarnation, host, site, adminAddress)
+        (self.logger, keys) = (logger, KeyReload(logger: logger))
+        watch = Mutex(StartWatch(subject: "shard \(part.shard)", host.announcer))
+        served = ServedReplica(
+            part.configuration, id: part.member, source: host.source, access: host.access, logger: logger, site: site,
+            shard: ServedReplica.Shard(
+                id: part.shard, redis: sharding.redis, ports: sharding.ports, signal: sharding.signals[part.shard]
+            ) {
+                [site = host.site] in site.shards.configurationInForce
+            })
+    }
+
+    func makeMachine() -> StateMachines { served.makeMachine() }
+    func note(_ progress: StartProgress) { watch.withLock { $0.note(progress) } }
+
+    func serve(_ replica: Replica, until end: @escaping @Sendable () -> ShardEnd?) throws {
+        keys.attach(replica.host)
+        if let adminAddress { replica.host.announce(adminAddress: adminAddress) }
+        try served.serve(replica, until: end) { address in
+            host.announcer.say("shard \(id) " + (address.map { "resp \($0)" } ?? "witness"))
+            incarnation.noteServing()
+        } ends: { failure in
+            if let failure { note(failure, cause: nil) }
         }
     }
 
-    mutating func goesOn(starting progress: StartProgress) -> Bool {
-        watch.note(progress)
-        return goesOn()
+    func note(failure: any Error) {
+        note((failure as? TriremeError).map(incarnation.part.reason) ?? "\(failure)", cause: failure)
     }
-    func started(_ replica: ReplicaHost) {
-        incarnation.noteStarted()
-        keys.attach(replica)
-        if let adminAddress { replica.announce(adminAddress: adminAddress) }
-    }
-    func serves(at address: String?) {
-        host.announcer.say("shard \(id) " + (address.map { "resp \($0)" } ?? "witness"))
-        incarnation.noteServing()
-    }
-    func goesOn() -> Bool { host.runs(id) }
-    var isDismissed: Bool { !host.runs(id) && !host.isEnding }
 
-    func ends(failure: Sentence?) { ends(failure: failure, cause: nil) }
-
-    private func ends(failure: Sentence?, cause: (any Error)?) {
-        guard let failure, let before = host.supervisor[id], before.failure == nil else { return }
+    private func note(_ failure: Sentence, cause: (any Error)?) {
+        guard let before = host.supervisor[id], before.failure == nil else { return }
         if failure.cause == .memberRemoved { host.site.leave(id) }
         site.note(failure: failure.text)
         if !before.isLeaving {

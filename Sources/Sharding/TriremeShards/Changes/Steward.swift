@@ -4,20 +4,10 @@ import Synchronization
 import TriremeRuntime
 import TriremeText
 
-/// Whoever runs a host's replicas.
-package protocol HostRunner: AnyObject, Sendable {
-    /// Takes the hosts and shards in force. Calls come one at a time.
-    func adopt(_ configuration: Configuration) throws(TriremeError)
-    /// The supervisor learns how the start ends.
-    func start(_ part: HostPlan.Part, of configuration: Configuration, _ intent: ShardSupervisor.Intent) async
-    /// Returns once the shard's replica has closed its files.
-    func stop(shard: Int) async
-}
-
 /// It keeps nothing that a restart needs: each review derives the duties from the directory and the replicas.
 package final class Steward: Sendable {
     private struct State {
-        weak var runner: (any HostRunner)?
+        weak var runner: LocalShards?
         var running: [Duty: Task<Void, Never>] = [:]
         /// Duties that are done once in each process, or for each cluster file.
         var done: Set<Duty> = []
@@ -51,7 +41,7 @@ package final class Steward: Sendable {
     }()
     private var local: ShardSupervisor { base.supervisor }
 
-    package init(
+    init(
         _ base: HostBase, _ links: HostLinks, moves coordinator: Coordinator?, hasShares: Bool = false, logger: Logger
     ) {
         self.hasShares = hasShares
@@ -61,7 +51,7 @@ package final class Steward: Sendable {
     deinit { bell.sink.finish() }
 
     /// Call it once the host's first shards have begun to start. It works until the host stops, or nobody refers to it.
-    package func start(_ runner: some HostRunner) {
+    func start(_ runner: LocalShards) {
         state.withLock { $0.runner = runner }
         if let contradiction = base.store.directory?.contradiction(in: base.store.file) {
             logger.warning("directory: \(contradiction)")
@@ -112,7 +102,7 @@ package final class Steward: Sendable {
     // MARK: The configuration
 
     /// Takes a cluster file that the operator has changed, and returns what the host runs with.
-    package func reload(_ file: Configuration) async throws(TriremeError) -> Configuration {
+    func reload(_ file: Configuration) async throws(TriremeError) -> Configuration {
         if let directory = base.store.directory, file.clusterID == directory.layout.clusterID {
             try file.validate()
             try await base.proposer.change { (directory) throws(TriremeError) in
@@ -280,7 +270,7 @@ package final class Steward: Sendable {
                 }
             }.get()
             if let plan, local[shard] == nil, let intent = base.intent(for: shard) {
-                await runner?.start(plan, of: file, intent)
+                await runner?.start(plan, intent)
             }
         case .endFounding(let shard):
             try await proposer.change { $0.records.founders[shard]?.removeAll { $0.host == id } }

@@ -70,7 +70,14 @@ package final class HostDirectory: Sendable {
         // Listing reads the disks. A disk that hangs must not hold the lock.
         var copy = record.withLock { $0 }
         Self.list(shard, at: directory, configuration, in: &copy, path)
-        change { $0[shard] = copy[shard] }
+        change { record in
+            // A start or a move may have gone on, and only those know the shard's stage and ranges.
+            if let present = record[shard] {
+                copy[shard]?.stage = present.stage
+                copy[shard]?.ranges = present.ranges
+            }
+            record[shard] = copy[shard]
+        }
     }
 
     package func mode(of part: HostPlan.Part, format: Bool, joins: Bool) throws(TriremeError) -> Mode {
