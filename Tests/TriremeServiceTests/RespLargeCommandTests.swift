@@ -1,4 +1,5 @@
 // Commands and transactions that are larger than a batch.
+import NIOCore
 import Testing
 import TriremeRESP
 import TriremeRuntime
@@ -53,6 +54,15 @@ import TriremeRuntime
     @Test func aCommandThatOutgrowsTheLimitWhenEncodedIsRefused() throws {
         let client = try RespHarness().connect()
         #expect(try client.ask(array("HSCAN", String(repeating: "k", count: 4_071), "0")) == oversize)
+    }
+
+    @Test(arguments: [400_000, 1_000_000, 5_000_000]) func theBeginningOfTheNextCommandKeepsNoLargeStorage(bytes: Int) {
+        var large = RespLargeInput(bytesMaximum: 64 << 20, freeBytes: 128 << 10)
+        var input = ByteBuffer(repeating: 120, count: bytes)
+        input.writeString("*3\r\n")
+        input.moveReaderIndex(forwardBy: bytes)
+        large.shrink(&input)
+        #expect(input.capacity < 128 << 10 && String(buffer: input) == "*3\r\n")
     }
 
     @Test func otherClientsLargeInputIsBounded() throws {

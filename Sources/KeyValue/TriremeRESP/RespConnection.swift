@@ -232,10 +232,8 @@ package final class RespConnection: ChannelInboundHandler, RemovableChannelHandl
         input.moveReaderIndex(forwardBy: consumed)
         if input.readableBytes == 0 {
             loop.largeInput.recycle(exchange(&input, with: loop.emptyBuffer))
-        } else if input.capacity > 1 << 20, consumed > input.readableBytes {
-            // The storage of a large command goes with it, or a connection that stalls now would keep it uncounted.
-            let rest = ByteBuffer(bytes: input.readableBytesView)
-            loop.largeInput.recycle(exchange(&input, with: rest))
+        } else {
+            loop.largeInput.shrink(&input)
         }
         loop.largeInput.set(&share, toBytes: input.readableBytes &+ transaction.heldBytes)
     }

@@ -4,7 +4,7 @@ import NIOCore
 /// Bounds the memory that the connections of one event loop hold for them.
 ///
 /// Beyond the bound large commands are refused. They cannot wait instead: each may lack only bytes that would then never be read.
-struct RespLargeInput {
+package struct RespLargeInput {
     private let bytesMaximum: Int
     /// A connection that holds no more than this is not counted.
     private let freeBytes: Int
@@ -13,7 +13,7 @@ struct RespLargeInput {
     private var spare: ByteBuffer?
     private static var spareBytesMaximum: Int { 2 << 20 }
 
-    init(bytesMaximum: Int, freeBytes: Int) {
+    package init(bytesMaximum: Int, freeBytes: Int) {
         self.bytesMaximum = bytesMaximum
         self.freeBytes = freeBytes
     }
@@ -36,6 +36,14 @@ struct RespLargeInput {
     @inline(__always)
     mutating func recycle(_ input: consuming ByteBuffer) {
         if input.capacity > freeBytes, input.capacity <= Self.spareBytesMaximum { spare = input }
+    }
+
+    /// Takes the storage of an input that is mostly read. A connection that stalls now would otherwise keep it, uncounted.
+    @inline(__always)
+    package mutating func shrink(_ input: inout ByteBuffer) {
+        guard input.capacity > 2 * freeBytes, input.readerIndex > input.readableBytes else { return }
+        let rest = ByteBuffer(bytes: input.readableBytesView)
+        recycle(exchange(&input, with: rest))
     }
 
     /// One connection's part.

@@ -213,7 +213,7 @@ final class LocalShards: Sendable {
                 let outcome = Result { try front.serve(replica, until: end) }
                 incarnation.stopRouting()
                 replica.stop()
-                // Only now, since whoever hears of it may start the shard again at once.
+                // Only after the stop, so that whoever hears of it seldom finds the shard's files still open.
                 if case .failure(let error) = outcome { front.note(failure: error) }
             }
         } catch {
