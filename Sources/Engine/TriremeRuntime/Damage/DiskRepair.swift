@@ -90,7 +90,7 @@ package struct DiskRepair: ~Copyable {
         damage.start(core: &core, tally: &tally)
     }
 
-    /// Places in the log where nothing can be read: what is still needed around them is written anew.
+    /// Places in the log where nothing can be read: what is still needed around them is written again.
     private func tellDamagedPlaces<Device: StorageDevice & ~Copyable>(
         snapshots: inout Snapshots, core: inout ReplicaCore, log: borrowing Log<Device>, tally: inout Tally
     ) {
@@ -125,7 +125,7 @@ package struct DiskRepair: ~Copyable {
 
     func awaits(_ batch: BatchDescriptor) -> Bool { damage.count > 0 && damage.awaits(batch) }
     /// Appends a lost batch again. Returns false if the log has no room for it.
-    mutating func mend<Device: StorageDevice & ~Copyable>(
+    mutating func append<Device: StorageDevice & ~Copyable>(
         _ batch: BatchDescriptor, buffer: UInt32, pool: BufferPool, now: UInt64, core: inout ReplicaCore,
         log: inout Log<Device>, tally: inout Tally
     ) -> Bool {

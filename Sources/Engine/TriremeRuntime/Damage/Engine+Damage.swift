@@ -46,7 +46,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
             preconditionFailure("a read ended that never began")
         }
         let verdict: DiskRepair.Verdict = disk.judgeFailedRead(at: read.offset, now: now)
-        // Whoever wants it begins anew.
+        // Whoever wants it begins again.
         guard verdict != .readAgain else { return drop(buffer, .filling) }
         batches.reads.add(read)
         readBack(buffer, verdict == .lost ? .lost : .failed)

@@ -247,7 +247,7 @@ extension Engine where Device: ~Copyable, Wire: ~Copyable {
         ring.noteArrival(now: now)
         tally.counters.receivedPayloadBytes += UInt64(batch.payloadBytes)
         if disk.awaits(batch) {
-            let isAppended = disk.mend(
+            let isAppended = disk.append(
                 batch, buffer: buffer, pool: pool, now: now, core: &core, log: &log, tally: &tally)
             if isAppended { outbox.observer?.repaired(batch, core: core) } else { giveBack(buffer) }
             return

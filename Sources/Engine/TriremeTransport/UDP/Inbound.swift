@@ -161,7 +161,7 @@ struct Inbound: ~Copyable {
     // MARK: Datagrams
 
     mutating func complete(_ completion: trm_completion, on role: Sockets.Role, counters: inout TransportCounters) {
-        // First remembered, then armed anew: the queue has room for every buffer the kernel can have.
+        // First remembered, then armed again: the queue has room for every buffer the kernel can have.
         if completion.buffer >= 0 {
             received.push(
                 ReceivedBuffer(role: UInt8(role.rawValue), number: UInt16(completion.buffer), bytes: completion.result))

@@ -3,7 +3,7 @@ import CTrireme
 import TriremeCore
 
 struct Paths: ~Copyable {
-    /// How soon groups are joined anew, at first and at the latest.
+    /// How soon groups are joined again, at first and at the latest.
     /// Joining talks to the local switch alone, and the wait doubles.
     private static var rejoinNanoseconds: ClosedRange<UInt64> { 100_000_000...10_000_000_000 }
     private static var interfaceCheckNanoseconds: UInt64 { 1_000_000_000 }
@@ -21,7 +21,7 @@ struct Paths: ~Copyable {
     private var routedMembers: MemberSet
     /// When the plan for cutting frames changed last.
     private var cutAt: UInt64 = 0
-    /// When groups are joined anew if members are still heard by unicast only, and how long the wait was.
+    /// When groups are joined again if members are still heard by unicast only, and how long the wait was.
     private var rejoinAt: UInt64 = .max
     private var rejoinWait: UInt64 = 0
     private var interfaceCheckAt: UInt64 = 0
@@ -91,7 +91,7 @@ struct Paths: ~Copyable {
     }
     mutating func rejoinAtOnce(now: UInt64) { (rejoinWait, rejoinAt) = (Self.rejoinNanoseconds.lowerBound, now) }
     func isRejoinDue(now: UInt64) -> Bool { now >= rejoinAt }
-    /// - Parameter wasNeeded: some groups were joined anew.
+    /// - Parameter wasNeeded: some groups were joined again.
     mutating func endRejoin(wasNeeded: Bool, now: UInt64) {
         guard wasNeeded else {
             rejoinAt = hearing.silent == 0 ? .max : now + Self.rejoinNanoseconds.upperBound

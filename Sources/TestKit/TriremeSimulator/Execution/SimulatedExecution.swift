@@ -7,7 +7,7 @@ import TriremeRuntime
 import TriremeStateMachine
 
 package final class SimulatedExecution {
-    /// No backlog leaves as much under way for so many turns in a row.
+    /// Workers that finish no job in so many turns in a row wait for each other.
     private static let standstillTurns: Int = 10_000
 
     private let recording: Recording
