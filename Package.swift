@@ -393,7 +393,7 @@ if let wanted = Context.environment["TRIREME_TEST_TARGETS"]?.split(whereSeparato
 
 // Programs that were written against the releases. They see only what is public: `Tests/Compatibility/run swift`.
 if Context.environment["TRIREME_RELEASED"] != nil {
-    for name in ["ApiSurface", "Consortium", "Evolving", "Services", "Sites"] {
+    for name in ["Consortium", "Evolving", "Services", "Sites"] {
         let products = ["", "Byzantine", "Client", "Server", "Shards", "Testing"].map { "Trireme" + $0 }
         package.targets.append(
             .executableTarget(

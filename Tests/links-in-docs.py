@@ -106,8 +106,7 @@ def unlisted_sections() -> Iterator[str]:
 def broken_mentions() -> Iterator[str]:
     """A mention may leave out the first folders of a page's path."""
     sections = {number for number, _, _ in protocol_sections()}
-    # A release's header stays as it was.
-    for path in (path for path in files() if path != "Tests/Compatibility/C/trireme.h"):
+    for path in files():
         for number, line in enumerate(read(path).splitlines(), 1):
             for section in set(SECTION.findall(line)) - sections:
                 yield f"{path}:{number}: {PROTOCOL} has no section {section}"

@@ -3,6 +3,7 @@
 #   Tests/EndToEnd/languages.sh [PART]...   by default c, cpp, rust, gateway, header, traps, crate, sanitizer, clients, access and switched-off;
 #                                           make test-long runs kit, book and gevent
 # INSTALLED=PREFIX tests the library there, instead of installing one. NO_NAMESPACES=1 switches a host off with SIGSTOP, as without root.
+# RELEASE=FOLDER takes the examples, and the Python clients of the gateway and the order books, from a release's files.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 # glibc frees a thread's last dlerror() only after the leak checker has stopped looking at that thread.
@@ -16,7 +17,8 @@ cd "$WORK"
 LIBRARY=${INSTALLED:-$WORK/prefix}
 [ -n "${INSTALLED:-}" ] || make -C "$ROOT" --old-file=library install-library PREFIX="$LIBRARY" >install.log 2>&1 || die "languages: the library was not installed"
 export PKG_CONFIG_PATH=$LIBRARY/lib/pkgconfig LD_LIBRARY_PATH=$LIBRARY/lib PYTHONDONTWRITEBYTECODE=1
-cp -r "$ROOT/Examples/C" "$ROOT/Examples/Cpp" "$ROOT/Examples/Rust" .
+PROGRAMS=${RELEASE:-$ROOT}
+cp -r "$PROGRAMS"/Examples/{C,Cpp,Rust} .
 sed -i "s|/usr/share/|$LIBRARY/share/|" Rust/Cargo.toml
 for example in Cpp/counter.cpp Rust/src/main.rs; do [ "$(wc -l <$example)" -lt 60 ] || die "languages: $example has 60 lines or more"; done
 read -ra FLAGS < <(pkg-config --cflags --libs trireme)
@@ -141,7 +143,7 @@ kit() {
 }
 book() {
     local id programs=(OrderBook/Cpp/build/book OrderBook/Rust/target/debug/book)
-    cp -r "$ROOT/Examples/OrderBook" .
+    cp -r "$PROGRAMS/Examples/OrderBook" .
     sed -i "s|/usr/share/|$LIBRARY/share/|" OrderBook/Rust/Cargo.toml
     {
         (cd OrderBook/Cpp && cmake -B build -DCMAKE_PREFIX_PATH="$LIBRARY" -DCMAKE_CXX_FLAGS="-O2 -Wall -Wextra -Werror" && cmake --build build && build/book-test) \
@@ -150,12 +152,12 @@ book() {
     ! grep -q trireme-testing <(ldd "${programs[@]}") || die "languages: a service carries the library for tests"
     cluster book lo ', "operable": true' 127.0.0.1 127.0.0.1 127.0.0.1
     for id in 0 1 2; do start "${programs[id % 2]}" $id --format; done
-    "${PYTHON[@]}" "$ROOT/Tests/Python/book.py" "${ADDRESSES[@]}" 2>python.log || die "languages: the order books differ"
+    "${PYTHON[@]}" "$PROGRAMS/Tests/Python/book.py" "${ADDRESSES[@]}" 2>python.log || die "languages: the order books differ"
     # A backup leaves a snapshot, which the other language then has to restore with the same digest.
     for id in 0 1; do "$TRIREME" backup --data "$DIR/$id" "$DIR/$id.backup" >book.log 2>&1 || die "languages: book $id writes no backup"; done
     stop_all
     for id in 0 1 2; do start "${programs[1 - id % 2]}" $id; done
-    "${PYTHON[@]}" "$ROOT/Tests/Python/book.py" "${ADDRESSES[@]}" 2>python.log || die "languages: the order books differ after they changed places"
+    "${PYTHON[@]}" "$PROGRAMS/Tests/Python/book.py" "${ADDRESSES[@]}" 2>python.log || die "languages: the order books differ after they changed places"
     stop_all
 }
 green() {
@@ -223,7 +225,7 @@ for part; do
         gateway)
             cluster gateway lo ', "refuseAfterMilliseconds": 60000' 127.0.0.1 127.0.0.1 127.0.0.1
             start_all gateway
-            "${PYTHON[@]}" "$ROOT/Tests/Python/orders.py" "${ADDRESSES[@]}" 2>python.log || die "languages: a gateway's report is wrong or missing"
+            "${PYTHON[@]}" "$PROGRAMS/Tests/Python/orders.py" "${ADDRESSES[@]}" 2>python.log || die "languages: a gateway's report is wrong or missing"
             stop_all
             say "languages: three gateways answered orders on their replicas' threads"
             ;;

@@ -92,7 +92,7 @@ REGULAR: list[Stage] = [
     *scripts("chaos network switch daemons faults strangers sites cards closed init", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
              "founding recover returning replacing shards moves moments comparing contained c-library operable container simulator consortium", "processes"),
-    *(Stage(f"released-{part}", f"Tests/Compatibility/run {part}", Load.WAITS, ("build",), "compatibility processes") for part in ("data", "names", "c")),
+    *(Stage(f"released-{part}", f"Tests/Compatibility/run {part}", Load.WAITS, ("build",), "compatibility processes") for part in ("data", "names", "c-symbols")),
     *scripts("clocks", "processes"),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),
     Stage("lint", "make lint", Load.COMPUTES),
