@@ -1,7 +1,7 @@
 # What ./run calls, the script with the README's commands, once it has installed make.
 #   make bench [ARGS="…"]   three replica processes on this machine, measured
 #   make test, test-long    the regular checks, and the slow ones; ARGS=--list names their stages
-#   make example            three replicas of a service that embeds Trireme (Examples/Ledger)
+#   make example            three replicas of a service with its own program (Examples/Ledger)
 #   make packages, install  for hosts without a Swift toolchain (docs/operating/install.md)
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
@@ -11,7 +11,7 @@ SEEDS ?= 200
 # Scripts with type annotations: every new one belongs here.
 TYPED_PYTHON = Tests/EndToEnd/relay.py Tests/EndToEnd/intruder.py Benchmarks/compare/encryption Benchmarks/compare/remote Benchmarks/compare/paired.py Benchmarks/compare/instructions Benchmarks/compare/turns Benchmarks/compare/slowed.py Benchmarks/compare/counts Benchmarks/compare/curve Benchmarks/compare/compression $(wildcard Tools/Reference/*.py) Tests/names-in-docs.py Tests/core-view.py Benchmarks/compare/failover Benchmarks/network/sites_table.py
 TYPED_PYTHON += Tests/EndToEnd/pipeline.py Tests/EndToEnd/pipeline-in-parts.py Tests/EndToEnd/redis-cluster.py Tests/EndToEnd/greedy.py Tests/EndToEnd/redis-moves.py Tests/EndToEnd/moments.py
-TYPED_PYTHON += Examples/Consortium/demo.py Tools/unicode-tables.py Tests/links-in-docs.py Tests/capabilities.py Tests/layers.py Tests/formats.py Tests/EndToEnd/shards-page.py $(wildcard Tests/Runner/*.py)
+TYPED_PYTHON += Examples/Consortium/demo.py Tools/unicode-tables.py Tests/links-in-docs.py Tests/capabilities.py Tests/layers.py Tests/formats.py Tests/EndToEnd/shards-page.py Tests/EndToEnd/program-page.py $(wildcard Tests/Runner/*.py)
 TYPED_PYTHON += $(addprefix Benchmarks/network/,resp.py topology.py run namespaces.py follow.py pauses.py moves.py large_moves.py switched.py conditions.py troubles.py) Tests/EndToEnd/switch.py Tests/Chaos/shards.py Tests/Chaos/transfers.py
 TYPED_PYTHON += $(wildcard Benchmarks/peers/*.py Clients/Python/*.py Clients/Python/trireme/*.py Tests/Python/*.py Tests/Proof/*.py Packaging/*.py)
 TYPED_PYTHON += Benchmarks/compare/restart $(addprefix Benchmarks/interfaces/,costs calls.py store) Benchmarks/network/overload.py Benchmarks/rocksdb/large.py Tests/Mutants/compiles.py $(wildcard Tests/Compatibility/*.py)
@@ -101,8 +101,9 @@ FEW_AT_ONCE := SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH=6
 # All tests of a process share a few threads, and some block theirs for seconds. The tasks of these suites would wait until their timeouts.
 APART := ShardHostTests|Byzantine(Replica|Founding)Tests
 UNDER_THREAD = $(FEW_AT_ONCE) TSAN_OPTIONS="allocator_may_return_null=1 suppressions=$(CURDIR)/Tests/thread-sanitizer.txt" \
-  .build_thread/release/triremePackageTests.xctest --testing-library swift-testing --skip 'FaultTests|FirstCommandAtOnce|SwapsItsDictionary|everyAllocationIsCounted'
+  .build_thread/release/triremePackageTests.xctest --testing-library swift-testing --skip 'FaultTests|FirstCommandAtOnce|SwapsItsDictionary|everyAllocationIsCounted|StaysReadyWhileTheyFire'
 # A digest is so slow here that replicas compare one only every few minutes, and SwapsItsDictionary waits for that.
+# StaysReadyWhileTheyFire gives one large command a second, which is enough here only while no other test runs.
 race-build: test-setup
 	TRIREME_RACES=1 TRIREME_TEST_TARGETS='$(if $(FILTER),,$(THREADED_TARGETS))' Tools/build "the suites" --product triremePackageTests --scratch-path .build_thread
 # A sanitizer has its own allocator, so it leaves out the test that counts allocations.
@@ -163,11 +164,11 @@ upgrade-test: test-setup
 end-to-end-test: test-setup
 	@Tests/run processes networks
 
-example: setup
-	Examples/Ledger/run
+example: build
+	TRIREME=$(CURDIR)/$(BINARY) Examples/Ledger/run
 
 # docs/start.md, followed in an empty folder.
-embedding-test: test-setup build
+embedding-test: test-setup build library
 	Tests/Embedding/run
 
 # The files of Tuning under the tools that read them; sets nothing.
@@ -180,7 +181,7 @@ tuning-test: simulator library test-setup
 # its word, and then fails. It reads from the program instead: grep -q WORD <(PROGRAM).
 lint: test-setup
 	pyflakes3 $(TYPED_PYTHON) Tests/EndToEnd/sites.py Tests/EndToEnd/consortium-links.py Tests/EndToEnd/register-client.py Tests/Chaos/changes.py Tests/Chaos/kept.py \
-	  Tests/EndToEnd/addresses.py Tests/Kernel/guest.py Tests/EndToEnd/consortium-upgrade.py
+	  Tests/EndToEnd/addresses.py Tests/EndToEnd/manifest.py Tests/Kernel/guest.py Tests/EndToEnd/consortium-upgrade.py
 	mypy --strict --scripts-are-modules --cache-dir .build/mypy $(TYPED_PYTHON)
 	swift format lint --strict --parallel --recursive Package.swift Sources Tools $(filter-out Tests/Compatibility/,$(wildcard Tests/*/)) Examples Benchmarks
 	Tests/lint-rust

@@ -34,7 +34,8 @@ func inWholeBinary(_ name: String) -> Target.Dependency { .target(name: name, co
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
 let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
-let arguments = product("ArgumentParser", of: "swift-argument-parser", with: "Bench")
+let arguments = Target.Dependency.product(
+    name: "ArgumentParser", package: "swift-argument-parser", condition: .when(traits: ["Bench", "Program"]))
 let histogram = product("Histogram", of: "hdrhistogram-swift", with: "Bench")
 let metrics = product("CoreMetrics", of: "swift-metrics", with: "Metrics")
 let nioSSL = product("NIOSSL", of: "swift-nio-ssl", with: "Encryption")
@@ -198,20 +199,27 @@ let testKit = layer(
         encryption, heap),
     module("TriremeByzantineSimulator", "TriremeByzantineCore", "TriremeCore"))
 
-/// The command trireme and its benchmarks.
+/// A service's own program, and the command trireme with its benchmarks.
 let programs = layer(
     "Sources/Programs",
     executable(
         "TriremeCLI", "CAllocations", "COlderGlibc", "CTrireme", "Trireme", "TriremeBench", "TriremeBenchCommand",
         "TriremeBenchSuite",
         "TriremeCLISupport", "TriremeCommands", "TriremePlacement", "TriremeReports", "TriremeRuntime", "TriremeShards",
-        "TriremeTerminal", "TriremeTuning",
-        arguments),
+        "TriremeStore", "TriremeTerminal", "TriremeTuning", arguments),
+    module(
+        "TriremeProgram", "TriremeAccess", "TriremeCLISupport", "TriremeCommands", "TriremeExecution", "TriremeShards",
+        "TriremeTerminal", arguments, logging),
+    .target(name: "TriremeProgramTraitCheck", path: "TraitCheck"),
+    module(
+        "TriremeStore", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeCommands", "TriremeCore",
+        "TriremeExecution",
+        "TriremeKeyValue", "TriremeRESP", "TriremeRuntime", "TriremeShards", arguments, logging),
     module(
         "TriremeCommands", "CTrireme", "Trireme", "TriremeAccess", "TriremeAdmin", "TriremeCLISupport", "TriremeClient",
         "TriremeClientProtocol",
         "TriremeControl", "TriremeCore", "TriremeEncryption", "TriremeExecution", "TriremeKeyValue", "TriremePlacement",
-        "TriremeRESP", "TriremeReports",
+        "TriremeProgramTraitCheck", "TriremeReports",
         "TriremeRuntime",
         "TriremeServer", "TriremeShards", "TriremeStorage", "TriremeTerminal", "TriremeTuning", arguments, logging),
     module("TriremeCLISupport", "TriremeConfiguration", "TriremeRuntime", "TriremeTerminal", arguments),
@@ -250,10 +258,10 @@ let tools = layer(
 
 /// Examples that the tests or the benchmarks run. They are built with the rest, which is quicker than as packages of their own.
 let examples = layer(
-    "Examples", executable("site", "TriremeShards", path: "Sites/Sources/site"),
+    "Examples", executable("site", "TriremeProgram", path: "Sites/Sources/site"),
     executable(
         "ledger-bench", "Trireme", "TriremeClient", "TriremeServer", logging, path: "Transfers/Sources/ledger-bench"),
-    executable("leader", "TriremeShards", path: "Leader/Sources/leader"),
+    executable("leader", "TriremeProgram", path: "Leader/Sources/leader"),
     executable("consortium", "TriremeByzantine", path: "Consortium/Sources/consortium"))
 
 let benchmarks = layer(
@@ -270,6 +278,7 @@ let tests = layer(
     module("DiskTables", "TriremeStateMachine", "TriremeStorage"),
     module("ScriptedStorage", "TriremeCore", "TriremeStorage"),
     executable("acknowledged-writes", "TriremeSimulator", path: "EndToEnd/AcknowledgedWrites"),
+    executable("jobs", "TriremeProgram", path: "EndToEnd/Jobs"),
     executable("typed-service", "TriremeAdmin", "TriremeServer", "TriremeShards", path: "EndToEnd/TypedService"),
     // The part of the core's tests that computes.
     .target(
@@ -345,6 +354,7 @@ let package = Package(
         .library(name: "TriremeByzantine", targets: ["TriremeByzantine"]),
         .library(name: "TriremeMetrics", targets: ["TriremeMetrics"]),
         .library(name: "TriremeAdmin", targets: ["TriremeAdmin"]),
+        .library(name: "TriremeProgram", targets: ["TriremeProgram"]),
         .library(name: "TriremeTesting", targets: ["TriremeTesting"]),
         .executable(name: "trireme", targets: ["TriremeCLI"]),
         .executable(name: "trireme-bench", targets: ["TriremeBenchCLI"]),
@@ -361,10 +371,13 @@ let package = Package(
             name: "Encryption",
             description: "Encrypts the datagrams between members and backups, and gives clients TLS and users."),
         .trait(name: "Compression", description: "Compresses batches with the system's LZ4 (liblz4.so.1)."),
+        .trait(
+            name: "Program", description: "TriremeProgram, which makes a typed service a program like trireme serve.",
+            enabledTraits: ["Admin", "Encryption"]),
         .trait(name: "Bench", description: "The command trireme-bench alone.", enabledTraits: ["Compression"]),
         .trait(
             name: "Programs", description: "The command trireme, the benchmarks, the simulator and all tests.",
-            enabledTraits: ["Admin", "Bench", "Compression", "Encryption", "Metrics"]),
+            enabledTraits: ["Admin", "Bench", "Compression", "Encryption", "Metrics", "Program"]),
         .default(enabledTraits: ["Programs"]),
     ],
     dependencies: [

@@ -4,9 +4,9 @@ import PackageDescription
 let package = Package(
     name: "leader",
     dependencies: [
-        .package(name: "trireme", path: "../..", traits: [])
+        .package(name: "trireme", path: "../..", traits: ["Program"])
     ],
     targets: [
-        .executableTarget(name: "leader", dependencies: [.product(name: "TriremeShards", package: "trireme")])
+        .executableTarget(name: "leader", dependencies: [.product(name: "TriremeProgram", package: "trireme")])
     ]
 )

@@ -4,9 +4,9 @@ import PackageDescription
 let package = Package(
     name: "site",
     dependencies: [
-        .package(name: "trireme", path: "../..", traits: [])
+        .package(name: "trireme", path: "../..", traits: ["Program"])
     ],
     targets: [
-        .executableTarget(name: "site", dependencies: [.product(name: "TriremeShards", package: "trireme")])
+        .executableTarget(name: "site", dependencies: [.product(name: "TriremeProgram", package: "trireme")])
     ]
 )

@@ -21,7 +21,7 @@ token() { call "$@" | awk '{ print $NF }'; }
 "$TRIREME" user add users reader --permission read >reader.secret 2>user.log
 cluster leader 0,1,2
 sed -i 's/"interface"/"usersFile": "users", &/' leader.json
-for host in 0 1 2; do launch $host "leader-$host.log" "$ROOT/.build/release/leader" leader.json $host "leader-$host" --format; done
+for host in 0 1 2; do launch $host "leader-$host.log" "$ROOT/.build/release/leader" serve --config leader.json --replica $host --data "leader-$host" --format; done
 leaders() { [ "$(cat leader-?.log | grep -c 'this host leads')" = "$1" ]; }
 eventually 60 leaders 1 || die "no single host leads"
 first=$(grep -l 'this host leads' leader-?.log | tr -cd 0-9)
@@ -33,7 +33,7 @@ kill -STOP "${PIDS[$first]}"
 eventually 60 leaders 2 || true
 kill -CONT "${PIDS[$first]}"
 leaders 2 || die "no host takes over from a frozen leader"
-eventually 60 grep -qE "^host [^$first] leads" "leader-$first.log" || die "the former leader does not follow"
+eventually 60 grep -qE " host [^$first] leads" "leader-$first.log" || die "the former leader does not follow"
 tokens() { sed -n 's/.*fencing token //p' "$@"; }
 [ "$(tokens "leader-$first.log")" -lt "$(tokens leader-?.log | sort -n | tail -n 1)" ] || die "the fencing token has not risen"
 kill -KILL "${PIDS[@]}"

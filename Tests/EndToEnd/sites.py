@@ -21,8 +21,9 @@ class Sites:
         folder = self.network.folder
         with open(folder / f"host-{site}.log", "ab") as log:
             self.network.hosts[site] = subprocess.Popen(
-                ["ip", "netns", "exec", self.network.namespaces[site], namespaces.TRIREME.with_name("site"), folder / "cluster.json",
-                 str(site), folder / str(site), *options], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
+                ["ip", "netns", "exec", self.network.namespaces[site], namespaces.TRIREME.with_name("site"), "serve", "--config", folder / "cluster.json",
+                 "--replica", str(site), "--data", folder / str(site), "--log-format", "json", *options],
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
 
     def ask(self, site, line):
         process = self.network.hosts[site]

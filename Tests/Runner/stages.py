@@ -91,7 +91,7 @@ REGULAR: list[Stage] = [
     Stage("parts", rf"{SUITES} --skip '^TriremeTests\.|{ENGINE_PARTS}|{MODELS}'", Load.ALONE, ("build-suites",), "suites"),
     *scripts("chaos network switch daemons faults strangers sites cards closed init", "networks"),
     *scripts("languages log device files settings compression resp redis-cluster access catchup announced watching remote backup "
-             "founding recover returning replacing shards moves moments comparing contained c-library operable container simulator consortium", "processes"),
+             "founding recover returning replacing shards moves moments comparing contained c-library operable container program simulator consortium", "processes"),
     *(Stage(f"released-{part}", f"Tests/Compatibility/run {part}", Load.WAITS, ("build",), "compatibility processes") for part in ("data", "names", "c-symbols")),
     *scripts("clocks", "processes"),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),
@@ -126,7 +126,7 @@ LONG: list[Stage] = [
     real("byzantine", "Tests/EndToEnd/consortium-links.sh"),
     real("changes", "Tests/EndToEnd/changes.sh --seed 1; Tests/EndToEnd/operable.sh changing_shards"),
     real("order-book", "Tests/EndToEnd/languages.sh kit book gevent"),
-    *(real(name, f"Tests/EndToEnd/{name}.sh") for name in "filesystems growing directory lost-shards advice advice-hosts budgets busy-poll rocksdb".split()),
+    *(real(name, f"Tests/EndToEnd/{name}.sh") for name in "filesystems growing directory lost-shards advice advice-hosts budgets busy-poll rocksdb kubernetes".split()),
     real("install", "make install-test", "build-static"),
     real("examples", "make embedding-test"),
     real("small-bench", "Tests/EndToEnd/small-bench.sh"),

@@ -65,13 +65,13 @@ import TriremeTerminal
         let path = temporary()
         defer { try? FileManager.default.removeItem(atPath: path) }
         let grid = Configuration.QuorumSystem.grid(rows: 2, columns: 2)
-        let first = try ClusterDirectory(path, replicas: nil, respPort: nil, durability: nil, quorums: grid)
+        let first = try ClusterDirectory(path, replicas: nil, port: nil, durability: nil, quorums: grid)
         #expect(first.configuration.members.count == 4 && first.configuration.quorums == grid)
-        let second = try ClusterDirectory(path, replicas: nil, respPort: nil, durability: nil, quorums: grid)
+        let second = try ClusterDirectory(path, replicas: nil, port: nil, durability: nil, quorums: grid)
         #expect(second.configuration.quorums == grid)
         #expect(throws: CLIError.self) {
             try ClusterDirectory(
-                path, replicas: nil, respPort: nil, durability: nil, quorums: .init(phase1: 3, classic: 2, fast: 3))
+                path, replicas: nil, port: nil, durability: nil, quorums: .init(phase1: 3, classic: 2, fast: 3))
         }
     }
 
@@ -79,7 +79,7 @@ import TriremeTerminal
         let overlapping = Array(23_888...23_892)
         for (shards, end) in [(nil, 23_893), (4, 23_902)] {
             let ports = try LocalPorts(
-                members: 3, shards: shards, respPort: 23_890, draws: overlapping + Array(23_893..<23_990))
+                members: 3, shards: shards, port: 23_890, draws: overlapping + Array(23_893..<23_990))
             #expect(try #require(ports.member(0).adminAddress.flatMap(HostPort.init)).port >= end)
         }
     }
@@ -87,19 +87,19 @@ import TriremeTerminal
     @Test func aClusterIsMadeOnceAndFoundAgain() throws {
         let path = temporary()
         defer { try? FileManager.default.removeItem(atPath: path) }
-        let first = try ClusterDirectory(path, replicas: 5, respPort: 7_001, durability: nil)
+        let first = try ClusterDirectory(path, replicas: 5, port: 7_001, durability: nil)
         #expect(first.isNew && first.configuration.members.map(\.respPort) == [7_001, 7_002, 7_003, 7_004, 7_005])
         first.finishFirstStart()
-        let second = try ClusterDirectory(path, replicas: nil, respPort: nil, durability: nil)
+        let second = try ClusterDirectory(path, replicas: nil, port: nil, durability: nil)
         #expect(!second.isNew && second.configuration == first.configuration)
-        #expect(throws: CLIError.self) { try ClusterDirectory(path, replicas: 3, respPort: nil, durability: nil) }
+        #expect(throws: CLIError.self) { try ClusterDirectory(path, replicas: 3, port: nil, durability: nil) }
     }
 
     @Test(arguments: [Configuration.Durability.disk, .memory])
     func aFirstStartThatWasInterruptedGoesOn(durability: Configuration.Durability) throws {
         let path = temporary()
         defer { try? FileManager.default.removeItem(atPath: path) }
-        let first = try ClusterDirectory(path, replicas: 3, respPort: nil, durability: durability)
+        let first = try ClusterDirectory(path, replicas: 3, port: nil, durability: durability)
         // One replica has founded its directory, one was in the midst of it, one had not begun.
         let identity = LogIdentity(clusterLow: 1, clusterHigh: 2, replica: ReplicaID(0))
         let shape = LogGeometry(segmentBytes: 65_536, segments: 4)
@@ -112,35 +112,37 @@ import TriremeTerminal
             try Log.format(&device, identity: identity, geometry: shape, epoch: 1)
         }
         try FileManager.default.createDirectory(atPath: first.replica(1) + "/log", withIntermediateDirectories: true)
-        let second = try ClusterDirectory(path, replicas: nil, respPort: nil, durability: nil)
+        let second = try ClusterDirectory(path, replicas: nil, port: nil, durability: nil)
         #expect(second.configuration == first.configuration)
         #expect(try (0..<3).map(second.needsFormat) == [durability == .memory, true, true])
         // From the first answer of all on, a directory that is not there was lost.
         second.finishFirstStart()
         guard durability == .disk else {
             #expect(throws: CLIError.self) {
-                try ClusterDirectory(path, replicas: nil, respPort: nil, durability: nil)
+                try ClusterDirectory(path, replicas: nil, port: nil, durability: nil)
             }
             return
         }
-        let third = try ClusterDirectory(path, replicas: nil, respPort: nil, durability: nil)
+        let third = try ClusterDirectory(path, replicas: nil, port: nil, durability: nil)
         #expect(try (0..<3).map(third.needsFormat) == [false, false, false])
     }
 
     @Test func eachHostOfAClusterWithShardsHasItsOwnPorts() throws {
         let path = temporary()
         defer { try? FileManager.default.removeItem(atPath: path) }
-        func open(shards: Int?, respPort: UInt16? = nil, quorums: Configuration.QuorumSystem? = nil) throws
+        func open(shards: Int?, port: UInt16? = nil, quorums: Configuration.QuorumSystem? = nil) throws
             -> ClusterDirectory
         {
             try ClusterDirectory(
-                path, replicas: nil, respPort: respPort, durability: nil, quorums: quorums, shards: shards)
+                path, replicas: nil, port: port, durability: nil, quorums: quorums, shards: shards)
         }
         for shards in [0, 65] { #expect(throws: CLIError.self) { try open(shards: shards) } }
-        #expect(throws: CLIError.self) { try open(shards: 3, respPort: 65_530) }
+        #expect(throws: CLIError.self) { try open(shards: 3, port: 65_530) }
         let grid = Configuration.QuorumSystem.grid(rows: 2, columns: 2)
-        let first = try open(shards: 3, respPort: 7_001, quorums: grid)
-        #expect((0..<4).flatMap(first.configuration.respPorts).map(\.port) == Array(7_001...7_012))
+        let first = try open(shards: 3, port: 7_001, quorums: grid)
+        #expect(
+            (0..<4).flatMap { ClientPort.resp.ports(of: $0, in: first.configuration) }.map(\.port)
+                == Array(7_001...7_012))
         #expect(first.configuration.shards.map(\.quorums) == [grid, grid, grid])
         #expect(try first.needsFormat(0))
         #expect(try open(shards: nil, quorums: grid).configuration == first.configuration)
@@ -148,10 +150,10 @@ import TriremeTerminal
     }
 
     @Test func aClusterWithShardsPassesOverPortsThatAreInUse() throws {
-        let first = try #require(LocalPorts(members: 3, shards: 4, respPort: nil).member(0).respPort)
+        let first = try #require(LocalPorts(members: 3, shards: 4, port: nil).member(0).respPort)
         let taken = try HostPort(address: 0x7F00_0001, port: first + 11).listen()
         defer { close(taken) }
-        #expect(try #require(LocalPorts(members: 3, shards: 4, respPort: nil).member(0).respPort) != first)
+        #expect(try #require(LocalPorts(members: 3, shards: 4, port: nil).member(0).respPort) != first)
     }
 
     @Test func aForeignDirectoryIsRefused() throws {
@@ -159,7 +161,7 @@ import TriremeTerminal
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: path) }
         #expect(FileManager.default.createFile(atPath: path + "/something", contents: nil))
-        #expect(throws: CLIError.self) { try ClusterDirectory(path, replicas: nil, respPort: nil, durability: nil) }
+        #expect(throws: CLIError.self) { try ClusterDirectory(path, replicas: nil, port: nil, durability: nil) }
     }
 
     @Test func theControlSocketAnswersAndRefuses() async throws {

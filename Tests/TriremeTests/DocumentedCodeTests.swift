@@ -19,6 +19,7 @@ import Testing
         ("README.md", "EmbeddingExamples"), ("docs/start.md", "EmbeddingExamples"),
         ("docs/coding/services.md", "EmbeddingExamples SessionExamples"),
         ("docs/coding/replica.md", "EmbeddingExamples"),
+        ("docs/coding/program.md", "../../Examples/Ledger/Sources/ledger/Program"),
         ("docs/coding/changes.md", "EmbeddingExamples Schema/ChangeExamples"),
         ("docs/coding/new-versions.md", "EmbeddingExamples Schema/ChangeExamples"),
         ("docs/coding/clients.md", "EmbeddingExamples Remote/RemoteExamples"),
@@ -36,7 +37,7 @@ import Testing
         ("docs/coding/three-releases.md", "WalkthroughExamples Schema/ChangeExamples"),
     ])
     func everyBlockIsCompiled(page: String, files: String) throws {
-        var source: [String] = []
+        var source: [String] = try Self.blocks("docs/start.md").filter { $0.hasPrefix("// Sources/") }
         for file in files.split(separator: " ") {
             source += try Self.text("Tests/TriremeTests/\(file).swift").components(separatedBy: "\n")
         }

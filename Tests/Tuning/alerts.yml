@@ -95,7 +95,7 @@ tests:
           - exp_labels: {severity: warning, job: trireme, instance: a}
             exp_annotations:
               summary: "The certificate of replica a expires within 14 days."
-              description: "Renew it, and send the replica SIGHUP."
+              description: "Renew it. The replica reads the new files by itself."
       - eval_time: 3m
         alertname: TriremeKeyTrouble
         exp_alerts:
@@ -112,7 +112,18 @@ tests:
       - {series: 'trireme_resp_connections_limit{job="trireme", instance="a"}', values: '0x20'}
       - {series: 'trireme_resp_connections{job="trireme", instance="b"}', values: '9500x20'}
       - {series: 'trireme_resp_connections_limit{job="trireme", instance="b"}', values: '10000x20'}
+      - {series: 'trireme_sessions{job="trireme", instance="a"}', values: '0x20'}
+      - {series: 'trireme_sessions_maximum{job="trireme", instance="a"}', values: '0x20'}
+      - {series: 'trireme_sessions{job="trireme", instance="b"}', values: '95x20'}
+      - {series: 'trireme_sessions_maximum{job="trireme", instance="b"}', values: '100x20'}
     alert_rule_test:
+      - eval_time: 3m
+        alertname: TriremeSessionsAlmostFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: trireme, instance: b}
+            exp_annotations:
+              summary: "The cluster of replica b has 95 sessions, and soon opens no more."
+              description: "Look for a client that leaves sessions open, or raise sessions.maximum at every member."
       - eval_time: 3m
         alertname: TriremeStoreAlmostFull
         exp_alerts:

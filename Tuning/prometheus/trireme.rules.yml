@@ -115,13 +115,19 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of replica {{ $labels.instance }} expires within 14 days."
-          description: "Renew it, and send the replica SIGHUP."
+          description: "Renew it. The replica reads the new files by itself."
       - alert: TriremeStoreAlmostFull
         expr: trireme_store_full_percent >= 90
         labels: {severity: warning}
         annotations:
           summary: "The key-value store at replica {{ $labels.instance }} is {{ $value }} % full."
           description: "A write beyond the limit gets OOM. Delete keys, or raise storeMebibytes at every member."
+      - alert: TriremeSessionsAlmostFull
+        expr: trireme_sessions >= 0.9 * (trireme_sessions_maximum > 0)
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster of replica {{ $labels.instance }} has {{ $value }} sessions, and soon opens no more."
+          description: "Look for a client that leaves sessions open, or raise sessions.maximum at every member."
       - alert: TriremeConnectionsAlmostFull
         expr: trireme_resp_connections > 0.9 * trireme_resp_connections_limit
         for: 1m

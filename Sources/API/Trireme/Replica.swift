@@ -99,7 +99,7 @@ public final class Replica: Sendable {
             machine: StateMachines(NoStateMachine()), logger: logger, onFailure: onFailure)
     }
 
-    private convenience init(
+    convenience init(
         _ configuration: Configuration, id: Int, dataDirectory: String, format: Bool, joins: Bool,
         machine: StateMachines, logger: Logger, onFailure: (@Sendable (TriremeError) async -> Void)?
     ) async throws(TriremeError) {

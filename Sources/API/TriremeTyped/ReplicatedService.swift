@@ -56,6 +56,16 @@ public protocol ReplicatedService: SendableMetatype {
     /// It changes no result. Trireme calls it at most once for a command, also for one that it then refuses.
     func prefetch(_ command: Command, with prefetcher: Prefetcher)
 
+    /// Publishes numbers of the state, for the metrics and the live page. By default there are none.
+    ///
+    /// ```swift
+    /// func publish(to gauges: inout ServiceGauges) { gauges.set("open leases", to: leases.count) }
+    /// ```
+    ///
+    /// Each replica calls it about once a second between two commands, and less often if it takes more than 10 ms. It changes no result,
+    /// but a trap in it ends the replica. The gauges of several partitions are added up.
+    func publish(to gauges: inout ServiceGauges)
+
     /// Tells that a session has ended. None of its commands follows. Every partition hears of every session.
     mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, in context: inout Context)
 
@@ -131,6 +141,8 @@ extension ReplicatedService {
     public mutating func deliver(timer: UInt64, in context: inout Context) {}
     /// Leaves it to Trireme to find the keys.
     @inlinable public func prefetch(_ command: Command, with prefetcher: Prefetcher) { prefetcher.decline() }
+    /// Publishes nothing.
+    public func publish(to gauges: inout ServiceGauges) {}
     /// Ignores the end of the session.
     public mutating func sessionEnded(_ session: UInt64, reason: SessionEnd, in context: inout Context) {
         DefaultedHooks.note(MistypedHooks.signature)

@@ -42,6 +42,10 @@ public struct ServiceMachine<Service: ReplicatedService>: StateMachine, ~Copyabl
         apply(batch, replies: &replies)
         runtime.member = nil
     }
+    /// About once a second, between two batches.
+    package func postFigures() {
+        runtime.postFigures(of: loader == nil && !hasLoaded ? service : nil)
+    }
     package var refusedCommands: UInt64 { runtime.refusedCommands }
     /// Answers the queries that decode, and refuses the others.
     public func answer(queries: borrowing CommandBatch, replies: inout ReplyWriter) {

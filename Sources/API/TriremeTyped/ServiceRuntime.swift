@@ -1,5 +1,6 @@
 // The loops around a service's functions, and what they need beside its state. The thread that executes the partition.
 import TriremeConfiguration
+import TriremeSchema
 import TriremeStateMachine
 import TriremeWire
 
@@ -36,10 +37,14 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
     private(set) var refusedCommands: UInt64 = 0
     private var omittedEvents: Int = 0
     @usableFromInline let lookahead: Lookahead<Service>
+    @usableFromInline let tally: CommandTally
+    private var figureWriter: FigureWriter = FigureWriter()
+    package var figures: ServiceFigures.Board { figureWriter.board }
 
     init(_ wires: ServiceWires<Service>, initialDigest: UInt64, signal: ShardSignal?) {
         (self.wires, participant) = (wires, TypedParticipant(Service.self, signal: signal))
         (self.initialDigest, lookahead) = (initialDigest, Lookahead(wires))
+        tally = CommandTally(wires.command.typeLayout)
     }
 
     /// Learns what only a value of the service can tell.
@@ -53,6 +58,10 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
         (self.rules, limitsEvents, omittedEvents) = (rules, rules?.events != nil, 0)
     }
     package func allow(queues: Bool) { participant.hasQueues = queues }
+
+    func postFigures(of service: Service?) {
+        figureWriter.post(service, tally, pendingTimers: timers.count, warn: terms.warn)
+    }
 
     func digest(with service: Service) -> UInt64 {
         service.digest &+ timers.digest &+ TypedParticipant.digest(of: participant.copy)
@@ -127,7 +136,7 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
         let (wires, now, version, grammar) = (wires, batch.timestamp, batch.version, rules?.commands)
         withUnsafeMutablePointer(to: &replies) { replies in
             var commands = batch.commands
-            let (lookahead, looksAhead) = (lookahead, batch.count > 1 && lookahead.pays)
+            let (lookahead, tally, looksAhead) = (lookahead, tally, batch.count > 1 && lookahead.pays)
             for index in 0..<batch.count {
                 let place = index % Lookahead<Service>.commands
                 if looksAhead, place == 0 {
@@ -135,6 +144,7 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
                     prefetch()
                 }
                 guard let bytes = commands.next() else { return }
+                let code: UInt32 = bytes.withUnsafeBytes(CommandTally.code)
                 let command: Service.Command
                 if looksAhead, lookahead.release(place) {
                     command = lookahead.room(place).move()
@@ -146,20 +156,29 @@ public final class ServiceRuntime<Service: ReplicatedService>: SchemaFollower {
                 } else {
                     let context = context(of: batch.context(of: index), now: now, version: version, replies: replies)
                     let reply = bytes.withUnsafeBytes { undecoded($0, context) }
+                    if reply.isEmpty { tally.refuse(code, hasBegun: false) }
                     finish(unexecuted: index, of: batch, with: reply, &replies.pointee)
                     continue
                 }
                 guard Service.version(of: command) <= version else {
+                    tally.refuse(code, hasBegun: false)
                     finish(unexecuted: index, of: batch, with: [], &replies.pointee)
                     continue
                 }
                 var context = context(of: batch.context(of: index), now: now, version: version, replies: replies)
                 context.userMark = batch.origins.user(of: index)
-                switch body(command, &context) {
+                let since: UInt64? = tally.begin(code)
+                let outcome: Outcome = body(command, &context)
+                if let since { tally.end(code, since: since) }
+                switch outcome {
                 case .executed(let reply): write(reply, by: wires.reply, to: &replies.pointee)
-                case .refused: finish(unexecuted: index, of: batch, with: [], &replies.pointee)
+                case .refused:
+                    tally.refuse(code, hasBegun: true)
+                    finish(unexecuted: index, of: batch, with: [], &replies.pointee)
                 case .unanswered: replies.pointee.finishAsMissing()
-                case .noticed(let notice): finish(unexecuted: index, of: batch, with: notice, &replies.pointee)
+                case .noticed(let notice):
+                    tally.refuse(code, hasBegun: true)
+                    finish(unexecuted: index, of: batch, with: notice, &replies.pointee)
                 }
             }
         }

@@ -49,10 +49,10 @@ extension Configuration {
                 "shards is set, and this runs or describes one order: start the host \(.swift("with a ShardHost", c: "with trireme_open_host")) or trireme serve, or use one shard's "
                     + "configuration, from ofShard")
         }
-        if let member = members.first(where: { !$0.disks.isEmpty || $0.clientPort != nil }) {
+        if let member = members.first(where: { !$0.disks.isEmpty }) {
             throw Self.invalid(
-                "members: member \(member.id) has \(member.disks.isEmpty ? "clientPort" : "disks"), which only a cluster with shards uses: "
-                    + "add shards, or take it out")
+                "members: member \(member.id) has disks, which only a cluster with shards uses: add shards, or take it out"
+            )
         }
         try validateMembers(most: Limits.members)
         try validateRoles()
@@ -177,13 +177,19 @@ extension Configuration {
                 )
             }
             try member.validateClientAddresses()
-            guard let port = member.respPort else { continue }
-            guard port > 0 else {
-                throw Self.invalid("members: member \(index) has respPort 0; a port from 1 to 65535 is needed")
-            }
-            if let other = seen.updateValue(index, forKey: "\(member.address.lowercased()):\(port)") {
-                throw Self.invalid(
-                    "members: \(other) and \(index) both have respPort \(port) at \(member.address); give each its own")
+            // With shards, a clientPort begins a row of ports, which the shards' own rules check.
+            for (name, port) in [
+                ("respPort", member.respPort), ("clientPort", shards.isEmpty ? member.clientPort : nil),
+            ] {
+                guard let port else { continue }
+                guard port > 0 else {
+                    throw Self.invalid("members: member \(index) has \(name) 0; a port from 1 to 65535 is needed")
+                }
+                if let other = seen.updateValue(index, forKey: "\(member.address.lowercased()):\(port)") {
+                    let users: String =
+                        other == index ? "member \(index) has respPort and" : "\(other) and \(index) both have"
+                    throw Self.invalid("members: \(users) \(name) \(port) at \(member.address); give each its own")
+                }
             }
         }
         guard interface.utf8.count < 16 else {

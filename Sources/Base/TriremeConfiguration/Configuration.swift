@@ -41,7 +41,8 @@ public struct Configuration: Sendable, Equatable {
         /// With ``Configuration/shards``: the absolute paths of a directory on each of this host's disks. Without any, all its shards are in
         /// its data directory.
         public var disks: [String] = []
-        /// With ``Configuration/shards``: the TCP port at which remote clients and other hosts begin. Shard s serves them 1 + s above it.
+        /// The TCP port for remote clients. With ``Configuration/shards`` they and the other hosts begin there, and shard s serves them 1 + s
+        /// above it. Without shards, a `ServiceProgram` listens there, and so does an embedded replica's `listen()`.
         public var clientPort: UInt16?
         /// What `trireme keygen --member` has printed for this member. Only a `ByzantineReplica` takes it, and needs it of every member.
         public var publicKey: String?

@@ -68,6 +68,7 @@ import TriremeWire
 /// What a host needs of a typed service's partition.
 package protocol SchemaFollower: AnyObject {
     var types: ServiceTypes { get }
+    var figures: ServiceFigures.Board { get }
     /// Of the state that the partition has begun with.
     var initialDigest: UInt64 { get }
     /// No batch is being executed meanwhile.

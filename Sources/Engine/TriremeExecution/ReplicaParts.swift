@@ -17,7 +17,7 @@ package struct ReplicaParts {
         tell: @escaping @Sendable (LogLine) -> Void = { _ in }
     ) {
         var execution: ExecutionSettings = execution
-        execution.schemas.board = execution.schemas.board ?? machine.types.map(SchemaBoard.init)
+        execution.schemas.board = execution.schemas.board ?? SchemaBoard(of: machine)
         gateway = ClientGateway(
             pool: pool, windowBatches: engine.inFlightMaximum, retainedBuffers: engine.retainedOwn,
             wake: execution.wake, clock: execution.clock)

@@ -471,6 +471,7 @@ package final class StateMachineHost: Application {
             replies.trim()
             crew?.trimReplies()
             feeds.tidy()
+            if let line = envelopes.takeWarning() { settings.schemas.tell(.warning(line)) }
         }
         let reactor = trm_thread_cpu_nanoseconds()
         let account = account

@@ -162,11 +162,15 @@ public struct FeedCounts: Sendable, Equatable {
     public init() {}
 }
 
-/// What sessions, deadlines and large commands have done at this replica. The first two are of this moment; the others count since its start.
+/// What sessions, deadlines and large commands have done at this replica. The first three are of this moment; the others count since its start.
 public struct EnvelopeCounts: Sendable, Equatable {
     public var sessions: UInt64 = 0
+    /// That of the member at which the last session was opened; 0 before the first one.
+    public var sessionsMaximum: UInt64 = 0
     public var keptReplyBytes: UInt64 = 0
     public var sessionsExpired: UInt64 = 0
+    /// Sessions that were not opened, since the table was full.
+    public var sessionsRefused: UInt64 = 0
     /// Copies of commands that were executed before.
     public var retries: UInt64 = 0
     /// Replies that were not kept, because of a limit.
@@ -175,4 +179,12 @@ public struct EnvelopeCounts: Sendable, Equatable {
     public var commandsExpired: UInt64 = 0
     public var largeCommands: UInt64 = 0
     public init() {}
+
+    /// What an operator has to hear once nine tenths of the table are taken; `nil` below that.
+    public static func warning(sessions: UInt64, of maximum: UInt64) -> String? {
+        guard maximum > 0, sessions * 10 >= maximum * 9 else { return nil }
+        return
+            "sessions: \(sessions) of \(maximum) are open, and a client that needs one more is refused: let clients close their "
+            + "sessions, or raise sessions.maximum at every member"
+    }
 }

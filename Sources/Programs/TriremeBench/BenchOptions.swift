@@ -90,8 +90,8 @@ package struct BenchOptions: Sendable {
     var meanCommandBytes: Double { payload.file?.meanBytes ?? Double(commandBytes) }
 
     /// The run sends the commands of this file.
-    package mutating func readCommands(from path: String) throws(CLIError) {
-        payload = .file(try CommandFile(path: path, batchBytes: batchBytes).read(), name: path)
+    package mutating func readCommands(from path: String, encoder: CommandFile.Encoder? = nil) throws(CLIError) {
+        payload = .file(try CommandFile(path: path, batchBytes: batchBytes, encoder: encoder).read(), name: path)
         commandBytes = Int(meanCommandBytes.rounded())
     }
 

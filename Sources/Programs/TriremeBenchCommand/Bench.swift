@@ -59,7 +59,7 @@ package struct Bench: ParsableCommand {
     var payload: Payload?
     @Option(
         help: ArgumentHelp(
-            "Send your own commands, one on each line of this file. In a file named *.hex the lines are hexadecimal.",
+            "Send your own commands, one on each line of this file. In a file named *.hex the lines are hexadecimal. For a typed --target, a file named *.json or *.jsonl has them as JSON.",
             valueName: "file"))
     var commands: String?
     @Option(help: ArgumentHelp("Bytes of a batch at most: whole pages of 4096 (default: 61440).", valueName: "bytes"))
@@ -303,7 +303,7 @@ package struct Bench: ParsableCommand {
         }
         var options = try options()
         do {
-            if let commands { try options.readCommands(from: commands) }
+            if let commands { try options.readCommands(from: commands, encoder: load.encoder(for: commands, options)) }
         } catch {
             Terminal.complain("trireme bench: \(error)")
             throw ExitCode(2)

@@ -84,6 +84,15 @@ struct BenchLoadOptions: ParsableArguments {
         #endif
     }
 
+    /// `nil` where the lines of the file are the commands themselves.
+    func encoder(for path: String, _ options: BenchOptions) throws(CLIError) -> CommandFile.Encoder? {
+        #if Programs
+            return CommandFile.isJSON(path) ? try options.load?.commandEncoder() : nil
+        #else
+            return nil
+        #endif
+    }
+
     private func daemons() throws -> [HostPort] {
         try (clientHosts?.split(separator: ",", omittingEmptySubsequences: false) ?? []).map { text in
             guard let (host, port) = IPAddress.split(text.filter { $0 != " " }),

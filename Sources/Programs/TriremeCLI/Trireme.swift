@@ -4,6 +4,7 @@ import TriremeBenchCommand
 import TriremeCLISupport
 import TriremeCommands
 import TriremeConfiguration
+import TriremeStore
 
 @main
 package struct TriremeCommand: ParsableCommand {
@@ -12,7 +13,8 @@ package struct TriremeCommand: ParsableCommand {
         abstract: "State machine replication over multicast: measure it, run it, look into it.",
         version: TriremeVersion.text,
         subcommands: [Bench.self, BenchCores.self, BenchRecovery.self, BenchSnapshot.self, BenchCatchUp.self]
-            + [BenchTyped.self, BenchShards.self] + ServerCommands.operating + SimulatorExecutable.subcommands
+            + [BenchTyped.self, BenchShards.self] + ServerCommands.operating(StoreService.self)
+            + SimulatorExecutable.subcommands
             + ServerCommands.inspecting
             + [
                 Tune.self, BenchDaemonCommand.self, BenchReplicaCommand.self, BenchReceiverCommand.self,

@@ -22,8 +22,7 @@ struct Call: ParsableCommand {
     /// No batch holds the command of a longer line.
     private static let lineBytesMaximum: Int = 64 << 20
 
-    @Argument(help: ArgumentHelp("Where replicas listen for clients, with commas between.", valueName: "host:port"))
-    var addresses: String
+    @OptionGroup var service: ServiceAddress
     @Argument(help: ArgumentHelp("The command or the query, or -. Put -- before a negative number.", valueName: "json"))
     var request: String?
     @Flag(help: "The request is a query, which changes nothing.")
@@ -32,22 +31,12 @@ struct Call: ParsableCommand {
     var key: String?
     @Flag(help: "The key is bytes, as pairs of hexadecimal digits.")
     var hex: Bool = false
-    @Flag(help: "Print a UUID with its hyphens, and a Date as a text such as 2027-01-15T08:00:00Z.")
-    var readable: Bool = false
-    @Option(help: ArgumentHelp("How long to wait for each reply.", valueName: "seconds"))
-    var timeout: Double = 10
-    @Flag(help: "Use TLS. A user or a certificate implies it.")
-    var tls: Bool = false
-    @OptionGroup(title: "With users and TLS") var credentials: RemoteCredentials
+    @OptionGroup var options: ServiceClientOptions
 
     func validate() throws {
-        guard (0.001...86_400).contains(timeout) else {
-            throw ValidationError("--timeout is \(timeout); 0.001 to 86400 seconds are needed")
-        }
         guard key == nil || shardKey != nil else {
             throw ValidationError("--key is not hexadecimal: give two digits for each byte, or leave out --hex")
         }
-        try credentials.check()
     }
 
     private var shardKey: ShardKey? {
@@ -59,10 +48,9 @@ struct Call: ParsableCommand {
 
     func run() throws {
         do {
-            var settings = try credentials.settings(for: addresses.split(separator: ",").map(String.init), usesTLS: tls)
-            settings.timeout = .seconds(timeout)
-            let coder = JSONCoder(try ServiceSchema.fetch(with: settings, timeout: .seconds(timeout)))
-            guard let request else { return try Self.show(coder.schema.json) }
+            var settings = try options.settings(for: service)
+            let coder = JSONCoder(try ServiceSchema.fetch(with: settings, timeout: .seconds(options.timeout)))
+            guard let request else { return try Terminal.output(coder.schema.json) }
             settings.claimsRanges = true
             let shards = try blocking { [settings] in try await RemoteShards(settings.with(coder.schema)) }
             defer { blocking { await shards.close() } }
@@ -104,12 +92,6 @@ struct Call: ParsableCommand {
         return line.isEmpty ? nil : line
     }
 
-    private static func show(_ text: String) throws(TriremeError) {
-        guard Terminal.write(text, to: STDOUT_FILENO) else {
-            throw TriremeError(.storage, "the output cannot be written (\(String(cString: strerror(errno))))")
-        }
-    }
-
     private func send(_ json: [UInt8], to shards: RemoteShards, _ coder: JSONCoder) throws(TriremeError) {
         let request = try coder.encode(json, as: query ? .query : .command)
         let (bytes, key) = (ClaimedRange.append(shardKey?.range, to: request), shardKey ?? "")
@@ -118,9 +100,9 @@ struct Call: ParsableCommand {
         }
         do throws(TriremeError) {
             let value = try reply.span.bytes.withUnsafeBytes { (reply) throws(TriremeError) in
-                try coder.decode(reply, as: query ? .answer : .reply, isReadable: readable)
+                try coder.decode(reply, as: query ? .answer : .reply, isReadable: options.readable)
             }
-            try Self.show(value.line + "\n")
+            try Terminal.output(value.line + "\n")
         } catch {
             throw query ? error : TriremeError(.replyDropped, "the command was executed, and \(error.message)")
         }

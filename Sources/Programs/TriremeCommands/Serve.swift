@@ -1,4 +1,4 @@
-// `trireme serve`: one replica with the key-value service, or the shards of one host, until it is told to end.
+// `serve`: one replica of the program's service, or the shards of one host, until it is told to end.
 import ArgumentParser
 import CTrireme
 import Glibc
@@ -14,26 +14,28 @@ import TriremeStorage
 import TriremeTerminal
 import TriremeTuning
 
-struct Serve: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        abstract: "Run one replica with the key-value service, or all shards of one host.",
-        discussion: """
-            Answers RESP2 and RESP3 (redis-cli, redis-benchmark, any Redis client) at the address and respPort that the cluster file \
-            gives this member, each command after it was executed in order. Ends on Ctrl-C or SIGTERM. `trireme status DIR` \
-            shows what it does. SIGHUP reads the files again that keyFile, usersFile and tls name.
+package struct Serve<Service: ServedService>: ParsableCommand, Sendable {
+    package static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: "serve", abstract: "Run one replica, or all shards of one host.",
+            discussion: """
+                Serves \(Service.port == .resp ? "Redis clients (RESP2 and RESP3)" : "remote clients") at the address and \
+                \(Service.port.setting) that the cluster file gives this member. Ends on Ctrl-C or SIGTERM. `trireme status DIR` shows \
+                what it does. It reads the files that keyFile, usersFile and tls name again when they change, and at SIGHUP.
 
-            With --format, one command line serves every start. It restarts a used directory. In an empty one it joins the cluster \
-            if a member has data: it fetches the state, and its votes count once the others have readmitted it. If all founders run \
-            and are empty, it founds the cluster. Without --format or --join an empty directory is refused, since its volume may not \
-            be mounted.
+                With --format, one command line serves every start. It restarts a used directory. In an empty one it joins the cluster \
+                if a member has data: it fetches the state, and its votes count once the others have readmitted it. If all founders run \
+                and are empty, it founds the cluster. Without --format or --join an empty directory is refused, since its volume may not \
+                be mounted.
 
-            After `trireme member add`, start the new machine with --join and the admin address of any member. It fetches the cluster \
-            file, and keeps it in its directory: later starts need only --data.
+                After `trireme member add`, start the new machine with --join and the admin address of any member. It fetches the cluster \
+                file, and keeps it in its directory: later starts need only --data.
 
-            Where the cluster file has shards, --replica is a host, and this process runs all its shards. A shard that fails stops no \
-            other. --join then concerns only the shards whose directories are empty. The file only founds such a cluster: \
-            `trireme host` and `trireme shard` change it later.
-            """)
+                Where the cluster file has shards, --replica is a host, and this process runs all its shards. A shard that fails stops no \
+                other. --join then concerns only the shards whose directories are empty. The file only founds such a cluster: \
+                `trireme host` and `trireme shard` change it later.
+                """)
+    }
 
     @Option(help: ArgumentHelp("The cluster's JSON file, the same at every replica.", valueName: "file"))
     var config: String?
@@ -63,12 +65,21 @@ struct Serve: ParsableCommand {
     /// Whoever started it says where it answers.
     @Flag(help: .hidden)
     var quiet = false
+    @OptionGroup var service: Service
+    @OptionGroup(title: "The log") var log: LogOptions
+    @OptionGroup(title: OwnSettings.title) var port: PortOption<Service>
     @OptionGroup(title: OwnSettings.title) var own: OwnSettings
     @OptionGroup(title: "For a host with shards") var host: HostOptions
     @OptionGroup(title: "For the admin address after --join") var credentials: RemoteCredentials
 
-    func run() throws {
+    package init() {}
+
+    package func run() throws {
+        if let joinAddress, !join {
+            throw ValidationError("Unexpected argument '\(joinAddress)': an address belongs after --join")
+        }
         let signals = SignalWatch()
+        ServeOutput.begin(log, isQuiet: quiet)
         // A replica started by `trireme cluster` does not outlive it.
         if let parent, trm_end_with_parent(parent, SIGTERM) != 0 { throw ExitCode(1) }
         var subject = replica.map { ": replica \($0)" } ?? ""
@@ -76,12 +87,8 @@ struct Serve: ParsableCommand {
             let (member, joins) = try chosenMember()
             let hasShards = !member.configuration.shards.isEmpty
             subject = ": \(hasShards ? "host" : "replica") \(member.id)"
-            guard !member.configuration.isOperable || !hasShards && member.entry.role == .witness else {
-                throw TriremeError(
-                    .invalidConfiguration,
-                    "\(member.source) has operable, so its cluster runs an embedded service, and not the key-value store: start that service "
-                        + "here, or take the setting out of a key-value cluster's file")
-            }
+            try Service.check(
+                member.configuration, source: member.source, directory: data, isWitness: member.entry.role == .witness)
             try host.check(member)
             var isStopped: Bool = false
             func goesOn() -> Bool {
@@ -89,7 +96,8 @@ struct Serve: ParsableCommand {
                 return !isStopped
             }
             member.configuration.awaitOwnName(of: member.id, tell: { Announcer.warn($0) }, goesOn: goesOn)
-            if isStopped { return ServeOutput.flush(orExitWith: 0) }
+            member.awaitOwnAddress(goesOn: goesOn)
+            if isStopped { return ServeOutput.shared.flush(orExitWith: 0) }
             // Otherwise the replica would wait once more.
             if member.configuration.address(of: member.entry.address) == nil {
                 _ = try HostName.onlyAddress(
@@ -97,16 +105,18 @@ struct Serve: ParsableCommand {
             }
             try member.checkExposure()
             if hasShards { try serveShards(member, signals) } else { try serve(member, joins: joins, signals) }
-            ServeOutput.flush(orExitWith: 0)
+            ServeOutput.shared.flush(orExitWith: 0)
         } catch {
-            ServeOutput.write { [subject] in _ = fail("serve" + subject, error) }
+            ServeOutput.shared.tell("serve\(subject): \(error)", level: .critical) { [subject] in
+                _ = fail("serve" + subject, error)
+            }
             let code = FinalFailure.exitCode(for: error)
-            ServeOutput.flush(orExitWith: code)
+            ServeOutput.shared.flush(orExitWith: code)
             throw ExitCode(code)
         }
     }
 
-    func validate() throws {
+    package func validate() throws {
         guard !format || !join else {
             throw ValidationError(
                 "--format may found a cluster, and --join never does: give one of them")
@@ -115,9 +125,8 @@ struct Serve: ParsableCommand {
             guard !credentials.isEmpty else { return }
             throw ValidationError("users and certificates are for the admin address after --join: name one")
         }
-        guard join else {
-            throw ValidationError("Unexpected argument '\(joinAddress)': an address belongs after --join")
-        }
+        // The word may be the value of a mistyped option, which the parser reports only after this. `run` refuses it otherwise.
+        guard join else { return }
         guard config == nil else {
             throw ValidationError(
                 "--config names a cluster file, and --join with an address fetches one: give one of them")
@@ -139,22 +148,18 @@ struct Serve: ParsableCommand {
                     file: config, id: replica, directory: data, joins: join && !hasRun, bindAddress: own.bindAddress)
             }
         if let joinAddress, hasRun { try member.compare(with: joinAddress, directory: data, credentials) }
-        try member.apply(own, directory: data)
-        member.prepare(skipsLost: skipLost, profile: try placement.map(Profile.find)?.placement)
+        try member.apply(own, port, directory: data)
+        member.prepare(for: Service.self, skipsLost: skipLost, profile: try placement.map(Profile.find)?.placement)
         return (member, join && !hasRun)
     }
 
     private var announcer: Announcer { Announcer(isQuiet: quiet) }
-    private var logger: Logger {
-        var logger = ServeOutput.logger
-        // The lines about remote changes are notices.
-        if quiet { logger.logLevel = .notice }
-        return logger
-    }
+    private var logger: Logger { ServeOutput.shared.logger }
 
     /// Checks what a replica and a host both need, and reads the users and certificates.
     private func access(for member: ServedMember, hasClients: Bool) throws -> Access {
-        guard member.entry.respPort != nil || !hasClients else {
+        // A typed service may have only the program's own tasks as its clients.
+        guard Service.port != .resp || member.entry.respPort != nil || !hasClients else {
             throw TriremeError(
                 .invalidConfiguration,
                 "\(member.source): members.\(member.id).respPort is missing; serve needs the TCP port for this replica's clients, there or as --resp-port"
@@ -168,26 +173,29 @@ struct Serve: ParsableCommand {
     }
 
     private func serve(_ member: ServedMember, joins: Bool, _ signals: SignalWatch) throws {
-        let configuration = member.configuration
+        let (configuration, changes) = (member.configuration, FileChanges(member.configuration.secretFiles))
         let access = try access(for: member, hasClients: member.entry.role != .witness)
         var logger = logger
         let admin = try startAdmin(configuration, replica: member.id, access, &logger)
         defer { if let server = admin?.server { blocking { await server.stop() } } }
         let keys = KeyReload(logger: logger)
         let signals = ServeSignals(
-            signals, configuration, access: access, isManaged: announcer.manager.isPresent, logger: logger
+            signals, changes, configuration, access: access, isManaged: announcer.manager.isPresent, logger: logger
         ) { [keys] }
-        let served = ServedReplica(
-            configuration, id: member.id, source: member.source, access: access, logger: logger, site: admin?.site)
+        let place = ReplicaPlace(
+            configuration: configuration, id: member.id, directory: data, source: member.source, access: access,
+            logger: logger, site: admin?.site)
+        let (machine, front) = try service.makeReplica(at: place)
+        let served = ServedReplica(place: place, front: front, port: Service.port)
         var start = ReplicaStart(
             configuration, id: member.id, dataDirectory: data, format: format, joins: joins,
-            machine: served.makeMachine(),
-            logger: logger)
+            machine: machine, logger: logger)
         start.opensControl = false
         try SoleReplica(member: member, signals: signals, keys: keys, announcer: announcer).run(start, served)
     }
 
     private func serveShards(_ member: ServedMember, _ signals: SignalWatch) throws {
+        let changes = FileChanges(member.configuration.secretFiles)
         let (founding, host) = (host.found, try prepareHost(member))
         let (file, served) = (member.configuration, host.served)
         let admin = try member.entry.adminAddress.flatMap(HostPort.init).flatMap {
@@ -196,7 +204,7 @@ struct Serve: ParsableCommand {
         defer { if let admin { blocking { await admin.stop() } } }
         Announcer.warn(member.keep(in: data))
         let signals = ServeSignals(
-            signals, file, access: host.access, isManaged: announcer.manager.isPresent, logger: served.logger,
+            signals, changes, file, access: host.access, isManaged: announcer.manager.isPresent, logger: served.logger,
             // The host's own reload reports the same errors.
             onReload: { try? served.embedded.reloadAccess() }, keys: { served.keys })
         let control = HostControl(served, directory: data, isLocalCluster: parent != nil)
@@ -206,14 +214,14 @@ struct Serve: ParsableCommand {
         var anyRuns: Bool { served.shards.isEmpty || served.shards.contains { $0.failure == nil || $0.isLeaving } }
         var leftAt: ContinuousClock.Instant?
         // For a moment, the command that has removed this host may still be asking it.
-        var stays: Bool {
-            leftAt.map { .now < $0 + (served.sharding.ports.awaitsScans() ? HostAddresses.lingering : .seconds(2)) }
-                != false
-        }
-        while anyRuns, stays, signals.goesOn() {
+        var stays: Bool { leftAt.map { .now < $0 + served.service.lingering } != false }
+        var serviceFailure: (any Error)?
+        while anyRuns, stays, serviceFailure == nil, signals.goesOn() {
             if leftAt == nil, served.steward.hasLeft { leftAt = .now }
             control.serve(milliseconds: 100)
             watch.review(served.shards)
+            // A task may fail because its host was removed, and that is a clean end.
+            do { if watch.isReady, leftAt == nil { try served.service.review() } } catch { serviceFailure = error }
         }
         let hasFailed = !anyRuns
         Announcer.warn(announcer.manager.stopping())
@@ -225,6 +233,7 @@ struct Serve: ParsableCommand {
                 isFinal ? .dataDirectory : .stopped, "no shard runs; shard \(first.id): \(first.failure?.message ?? "")"
             )
         }
+        if let serviceFailure { throw serviceFailure }
         guard !stuck.isEmpty else { return }
         throw CLIError("\(Configuration.list("shard", stuck)) did not end in time: check the disk")
     }
@@ -250,13 +259,14 @@ struct Serve: ParsableCommand {
         let hasClients = plan.parts.contains { $0.configuration.member($0.member)?.role != .witness }
         let access = try access(for: member, hasClients: hasClients)
         let served = try ServedHost(
-            member, present, plan: plan, path: data, format: format, joins: join, access: access, user: try host.user(),
+            service, member, present, plan: plan, path: data, format: format, joins: join, access: access,
+            user: try host.user(),
             announcer: announcer,
             logger: logger
-        ) { [config, data, own, skipLost] in
+        ) { [config, data, own, port, skipLost] in
             var again = try ServedMember(file: config, id: member.id, directory: data, joins: false)
-            try again.apply(own, directory: data)
-            again.prepare(skipsLost: skipLost, profile: member.configuration.profile)
+            try again.apply(own, port, directory: data)
+            again.prepare(for: Service.self, skipsLost: skipLost, profile: member.configuration.profile)
             return again.configuration
         }
         return (served, plan, access)

@@ -15,7 +15,27 @@ public final class ClientListener: Sendable {
         _ replica: Replica, on place: String, advertising: String?, limits: ListenerLimits = ListenerLimits()
     ) throws(TriremeError) {
         try self.init(replica, on: [place], advertising: advertising, nil, nil, limits)
+        tellWarnings(to: replica)
+    }
+    fileprivate func tellWarnings(to replica: Replica) {
         for warning in gate.warnings { replica.host.warn("clients: \(warning)") }
+    }
+
+    /// At the member's `clientPort`, in a cluster without shards.
+    package convenience init(atClientPortOf replica: Replica, onlyAdministrators: Bool = false) throws(TriremeError) {
+        let (file, id) = (replica.configuration, replica.host.board.report.me)
+        guard let own = file.member(id), let port = own.clientPort else {
+            throw TriremeError(
+                .invalidConfiguration,
+                "listen: member \(id) has no clientPort: set one, or name an address with listen(on:)")
+        }
+        let places: [String] =
+            own.clientAddresses.isEmpty
+            ? try HostListeners.places(own, port, in: file)
+            : try own.listeningAddresses().map { IPAddress.join("\($0)", port) }
+        try self.init(
+            replica, on: places, advertising: IPAddress.join(own.advertisedAddresses[0], port),
+            Gate(file, onlyAdministrators: onlyAdministrators), nil, ListenerLimits())
     }
 
     /// The shards of a host share a gate and a directory.
@@ -100,6 +120,13 @@ extension Replica {
     {
         try ClientListener(self, on: address, advertising: advertising)
     }
+
+    /// The same at this member's `clientPort`, on its `clientAddresses` or else on its `address`.
+    @discardableResult public func listen() throws(TriremeError) -> ClientListener {
+        let listener = try ClientListener(atClientPortOf: self)
+        listener.tellWarnings(to: self)
+        return listener
+    }
 }
 
 extension ServiceReplica {
@@ -109,4 +136,6 @@ extension ServiceReplica {
     {
         try raw.listen(on: address, advertising: advertising)
     }
+    /// The same at this member's `clientPort`.
+    @discardableResult public func listen() throws(TriremeError) -> ClientListener { try raw.listen() }
 }

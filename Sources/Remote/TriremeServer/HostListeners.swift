@@ -44,8 +44,6 @@ package final class HostListeners: Sendable {
     }
     deinit { stop() }
 
-    /// It follows the members of the shards that this host serves; `nil` without a `clientPort`.
-
     package func adopt(_ file: Configuration) throws(TriremeError) {
         directory.ofFile = try file.shardMap
         self.file.withLock { $0 = file }
@@ -94,7 +92,7 @@ package final class HostListeners: Sendable {
     }
 
     /// Other hosts come to the member's own address. A name may stand for any address of the host.
-    private static func places(_ own: Configuration.Member, _ port: UInt16, in file: Configuration) throws(TriremeError)
+    static func places(_ own: Configuration.Member, _ port: UInt16, in file: Configuration) throws(TriremeError)
         -> [String]
     {
         let isV6: Bool = file.address(of: own.localAddress)?.isV6 ?? file.prefersV6

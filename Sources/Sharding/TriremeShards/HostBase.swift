@@ -31,15 +31,11 @@ package final class HostBase: Sendable {
         return try directory.applied(to: file, at: host, started: Set(started ?? []))
     }
 
-    /// - Parameters:
-    ///   - plan: made from `configuration`, which is made from `file`.
-    ///   - isDaemon: the callers are remote, and the state machine's own commands are only for administrators ◆.
-    init(
-        _ file: Configuration, _ configuration: Configuration, plan: HostPlan, dataDirectory: String, format: Bool,
-        joins: Bool,
-        isDaemon: Bool, warn: @escaping @Sendable (String) -> Void
-    ) throws(TriremeError) {
-        let host = plan.host
+    /// - Parameter plan: made from `configuration`, which is made from the start's file.
+    init(_ start: HostStart, _ configuration: Configuration, plan: HostPlan) throws(TriremeError) {
+        let (file, host, dataDirectory) = (start.configuration, plan.host, start.dataDirectory)
+        let (format, joins) = (start.format, start.joins)
+        let warn: @Sendable (String) -> Void = { [logger = start.logger] in logger.warning("\($0)") }
         configuration.awaitOwnName(of: host, tell: warn)
         // The gossip begins before the first replica, and a host may have none.
         if let own = configuration.member(host).flatMap({ configuration.address(of: $0.localAddress) }) {
@@ -70,9 +66,10 @@ package final class HostBase: Sendable {
             admitsUnkeyed: { network.cipher.mode != .require && network.addresses.mayConnect(from: $0) })
         var listeners: HostListeners?
         do {
-            if !isDaemon || configuration.partitions == 1 {
+            if !start.hasPrivateCommands || configuration.partitions == 1 {
                 listeners = try HostListeners(
-                    configuration, host: host, onlyAdministrators: isDaemon, hosts: hosts, registers: registers,
+                    configuration, host: host, onlyAdministrators: start.hasPrivateCommands, hosts: hosts,
+                    registers: registers,
                     warn: warn)
             }
         } catch {
@@ -90,7 +87,7 @@ package final class HostBase: Sendable {
         founding = FoundingWatch(in: dataDirectory, host: host, lost: lostBefore, store, proposer)
         (self.registers, keepers) = (registers, HostKeepers(store, proposer, registers, network, oldCopy, founding))
         mayRejoin = (joins || format) && store.directory == nil
-        supervisor = ShardSupervisor(directory, listeners: listeners, callersAreRemote: isDaemon)
+        supervisor = ShardSupervisor(directory, listeners: listeners, callersAreRemote: start.isDaemon)
         steering = ClientSteering(host: host, network, supervisor)
         steering.follow(store.directory)
         ShardHolds.answerQuestions(on: network, for: supervisor)

@@ -1,7 +1,6 @@
-// How a program attaches ports and pages to the replicas of its host, as `trireme serve` does.
+// How a program attaches ports and pages to the replicas of its host, as the command `serve` does.
 import Logging
 import TriremeCore
-import TriremeExecution
 import TriremeRuntime
 
 /// The host starts, restarts and stops its shards. A front only surrounds them. With one, no start waits for its replica.
@@ -17,7 +16,8 @@ package protocol HostFront: Sendable {
 /// Surrounds one start of one shard.
 package protocol ShardFront: Sendable {
     var logger: Logger { get }
-    func makeMachine() -> StateMachines
+    /// Makes the shard's state machine, and starts its replica.
+    func start(_ shard: ShardStart) async throws(TriremeError) -> Replica
     /// Ten times a second while the replica starts.
     func note(_ progress: StartProgress)
     /// Serves a replica that runs, on a thread of its own. Returns once `end` gives a reason, and the front's ports are closed.

@@ -69,6 +69,16 @@ package final class HostLinks: Sendable {
     }
 }
 
+extension Configuration {
+    /// Why the hosts of this file could not finish each other's transactions; `nil` where they could.
+    package var obstacleToTransactions: String? {
+        guard partitions == 1 else {
+            return "a cluster with partitions has no transactions across shards, and its ranges stay where they are"
+        }
+        return HostLinks.obstacle(in: self, at: members[0].id, hasUser: true)
+    }
+}
+
 /// One signal for each shard of a host, kept over the restarts of its replica.
 package final class ShardSignals: Sendable {
     private struct State {

@@ -6,26 +6,28 @@ import TriremeExecution
 import TriremeRuntime
 
 package struct HostStart: Sendable {
-    let configuration: Configuration
-    let id: Int
+    package let configuration: Configuration
+    package let id: Int
     let dataDirectory: String
     let format: Bool
     let joins: Bool
-    let user: ShardHost.User?
+    package let user: ShardHost.User?
     /// Its callers never wait.
-    let logger: Logger
+    package let logger: Logger
     /// The embedder's own. Each replica has a thread for it.
     let replicaLogger: Logger
     let log: ReplicaLog?
     let onFailure: ShardHost.FailureHandler?
     let lead: HostLead
     /// Set for a service with transactions.
-    var transactions: TransactionCoding.Encoder?
+    package var transactions: TransactionCoding.Encoder?
     /// Set for a service whose ranges can move.
     package var moves: TransactionCoding.Encoder?
     var schema: ServiceSchema?
     /// Set for a `CommutingService`.
     var hasShares: Bool = false
+    /// ◆ The state machine's own commands are only for administrators, since a front checks the other users' permissions.
+    package var hasPrivateCommands: Bool = false
     package var wording: Wording
     /// Its callers are remote, it answers the operator itself, and its logger never waits.
     let isDaemon: Bool
@@ -62,6 +64,20 @@ package struct HostStart: Sendable {
             "\(service) is a CommutingService, and host \(id) \(own.site.map { "is in the site \($0), which has no home shard" } ?? "has no site"): "
                 + "found the cluster with Shard.onePerSite, or give the host the site that is the sequencer of a shard with ranges"
         )
+    }
+
+    func checkFollowing() throws(TriremeError) {
+        guard configuration.rangesFollowSeconds != nil, moves == nil else { return }
+        throw TriremeError(
+            .invalidConfiguration,
+            "rangesFollowSeconds is set, and only the ranges of a MovableService can move: make the service one, or take the setting out"
+        )
+    }
+
+    /// ◆ A state machine without transactions would take their steps for its own commands.
+    package func coordinator(_ links: HostLinks) throws(TriremeError) -> Coordinator {
+        guard let transactions else { throw TriremeError(.invalidArgument, "this service has no transactions") }
+        return Coordinator(links.router, transactions)
     }
 
     func checkReach(in file: Configuration) throws(TriremeError) {

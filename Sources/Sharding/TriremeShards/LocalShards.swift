@@ -33,12 +33,7 @@ final class LocalShards: Sendable {
 
     /// Opens the host's directory and ports, and starts no shard. Uses the disk.
     init(_ start: HostStart, _ present: Configuration, plan: HostPlan) throws(TriremeError) {
-        base = try HostBase(
-            start.configuration, present, plan: plan, dataDirectory: start.dataDirectory, format: start.format,
-            joins: start.joins, isDaemon: start.isDaemon
-        ) {
-            start.logger.warning("\($0)")
-        }
+        base = try HostBase(start, present, plan: plan)
         self.start = start
         state = Mutex(State(present: present))
     }
@@ -207,7 +202,7 @@ final class LocalShards: Sendable {
                     front.note($0)
                     return end() == nil
                 }
-                return try await shard.replica(front.makeMachine())
+                return try await front.start(shard)
             }
             await awayFromTasks {
                 let outcome = Result { try front.serve(replica, until: end) }

@@ -1,6 +1,5 @@
 // What a typed service with shards embeds: a host that takes and gives values, and finds their keys itself.
 import Logging
-import TriremeExecution
 
 /// One host of a `ShardedService`. It works as a ``ShardHost`` does.
 ///
@@ -22,9 +21,8 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
         user: ShardHost.User? = nil, logger: Logger = Logger(label: "trireme"),
         onFailure: ShardHost.FailureHandler? = nil, service: @escaping @Sendable (_ shard: Int) -> sending Service
     ) async throws(TriremeError) {
-        try await self.init(
-            HostStart(configuration, id, dataDirectory, format, joins, user, logger, onFailure),
-            services: { [service($0)] }, machine: { StateMachines(ServiceMachine($0[0], wires: $1, signal: $2)) })
+        let start = HostStart(configuration, id, dataDirectory, format, joins, user, logger, onFailure)
+        try await self.init(ServiceShards(start) { ServiceStates(whole: service($0)) })
     }
 
     /// The same with each shard's state in `Configuration.partitions` parts that execute side by side.
@@ -34,47 +32,23 @@ public struct ServiceHost<Service: ShardedService>: ServiceEndpoint {
         onFailure: ShardHost.FailureHandler? = nil,
         partition: @escaping @Sendable (_ shard: Int, _ partition: Int) -> sending Service
     ) async throws(TriremeError) where Service: PartitionedService {
+        let start = HostStart(configuration, id, dataDirectory, format, joins, user, logger, onFailure)
         try await self.init(
-            HostStart(configuration, id, dataDirectory, format, joins, user, logger, onFailure),
-            services: { shard in (0..<configuration.partitions).map { partition(shard, $0) } },
-            machine: { services, wires, _ in
-                StateMachines(partitions: services.count) { ServiceMachine(services[$0], wires: wires) }
+            ServiceShards(start) { shard in ServiceStates(partitions: configuration.partitions) { partition(shard, $0) }
             })
     }
 
-    private init(
-        _ start: HostStart, services: @escaping @Sendable (Int) -> [Service],
-        machine: @escaping @Sendable ([Service], ServiceWires<Service>, ShardSignal?) -> StateMachines
-    ) async throws(TriremeError) {
-        let coder = try ServiceCoder<Service>()
-        var start = start
-        start.transactions = Service.self is any TransactionalService.Type ? coder.wires.steps : nil
-        start.moves = Service.self is any MovableService.Type ? coder.wires.steps : nil
-        start.schema = coder.wires.schema
-        try start.configuration.validate()
-        try start.checkReach(in: start.configuration)
-        start.hasShares = ShareRules<Service>.declared != nil
-        try start.checkShares(of: "\(Service.self)")
-        let (signals, file) = (ShardSignals(), start.configuration)
-        raw = try await ShardHost(start) { (shard) throws(TriremeError) in
-            let services = services(shard.id)
-            let history = try ServiceHistory(
-                directory: shard.part.directory, coder.wires,
-                initialDigest: services.reduce(0) { $0 &+ coder.wires.state.digest(of: $1) },
-                role: shard.part.configuration.member(shard.part.member)?.role, logger: shard.logger)
-            let replica = try await shard.replica(
-                machine(services, coder.wires, signals[shard.id]).showing(signals[shard.id]))
-            history.noteStart(logger: shard.logger)
-            let (id, founding, signal) = (shard.id, file.shard(shard.id)?.ranges ?? [], signals[shard.id])
-            replica.host.schemas?.owner = KeyOwner(shard: id, types: coder.wires.types) { [weak signals] range in
-                founding.contains { $0.contains(range) } || signal.hasSeenMove(of: range)
-                    || signals?.owner(ofRange: range) == id
-            }
-            return replica
-        }
+    private init(_ shards: ServiceShards<Service>) async throws(TriremeError) {
+        self.init(try await ShardHost(shards.start, starting: shards.starter), shards)
+    }
+
+    /// For a host that starts its shards with `shards`. From now on it finishes the transactions that others have left there.
+    package init(_ raw: ShardHost, _ shards: ServiceShards<Service>) {
+        let start: HostStart = shards.start
+        self.raw = raw
         router = ServiceRouter(
-            raw.router, coder, home: start.configuration.homeShard(ofHost: start.id), usage: raw.links.usage)
-        if let steps = start.transactions { raw.links.tend(signals, steps, logger: start.logger) }
+            raw.router, shards.coder, home: start.configuration.homeShard(ofHost: start.id), usage: raw.links.usage)
+        if let steps = start.transactions { raw.links.tend(shards.signals, steps, logger: start.logger) }
     }
 
     /// Submits a command to the shard of its key, and waits for its reply. One that commutes goes to the home shard of this host's site.

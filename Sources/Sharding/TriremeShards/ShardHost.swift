@@ -77,12 +77,7 @@ public final class ShardHost: Sendable {
     }
 
     package convenience init(_ start: HostStart, starting: @escaping ShardStart.Starter) async throws(TriremeError) {
-        guard start.configuration.rangesFollowSeconds == nil || start.moves != nil else {
-            throw TriremeError(
-                .invalidConfiguration,
-                "rangesFollowSeconds is set, and only the ranges of a MovableService can move: make the service one, or take the setting out"
-            )
-        }
+        try start.checkFollowing()
         guard !start.format || !start.joins else {
             throw TriremeError(.invalidArgument, "format may found a cluster, and joins never does: set one of them")
         }

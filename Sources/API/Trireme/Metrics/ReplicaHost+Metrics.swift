@@ -12,7 +12,7 @@ extension ReplicaHost {
     /// Reads the replica's counters page; where that could not be made, the histograms are all there is.
     package var metrics: [MetricFamily] {
         let entries = countersPath.flatMap { try? CountersReader(path: $0) }?.entries ?? []
-        return MetricFamily.families(entries) + [
+        return MetricFamily.families(entries) + (schemas?.figures.metrics ?? []) + [
             .histogram(
                 "trireme_command_seconds",
                 "From when the replica saw a command of its own clients until it was executed, by batches.", answerTimes

@@ -7,7 +7,7 @@ extension SchemaSettings {
     /// - Throws: `stateMachine` where the program does not fit that schema.
     init(for machine: StateMachines, _ configuration: Configuration, directory: String) throws(TriremeError) {
         self.init()
-        board = machine.types.map(SchemaBoard.init)
+        board = SchemaBoard(of: machine)
         (provesSnapshots, acceptsLossyRestore) = (configuration.durability == .disk, configuration.acceptsLossyRestore)
         cluster = configuration.clusterID.high ^ configuration.clusterID.low
         let file = SchemaFile(in: directory)

@@ -3,7 +3,9 @@ import Logging
 import TriremeExecution
 
 /// Refuses a program that would execute the log in another way. It compares types only until the cluster has adopted a schema.
-package struct ServiceHistory {
+package struct ServiceHistory: Sendable {
+    package static func path(in directory: String) -> String { directory + "/service" }
+
     /// The last program with a version.
     private struct Entry: Equatable {
         var version: Int
@@ -30,7 +32,7 @@ package struct ServiceHistory {
     )
         throws(TriremeError)
     {
-        file = SmallFile(path: absolute(directory) + "/service")
+        file = SmallFile(path: Self.path(in: absolute(directory)))
         own = Entry(
             version: Service.newestVersion, initialDigest: initialDigest, command: wires.command.layout,
             event: wires.event.layout)

@@ -29,21 +29,17 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
         service: consuming sending Service, logger: Logger = Logger(label: "trireme"),
         onFailure: (@Sendable (TriremeError) async -> Void)? = nil
     ) async throws(TriremeError) {
-        coder = try ServiceCoder()
+        let coder = try ServiceCoder<Service>()
         guard configuration.partitions == 1 else {
             throw TriremeError(
                 .invalidConfiguration,
                 "partitions is \(configuration.partitions), and the replica was given one service: pass `partition:` with a "
                     + "PartitionedService, or leave partitions out")
         }
-        let history = try ServiceHistory(
-            directory: dataDirectory, coder.wires, initialDigest: coder.wires.state.digest(of: service),
-            role: configuration.member(id)?.role, logger: logger)
-        raw = try await Replica(
-            configuration, id: id, dataDirectory: dataDirectory, format: format, joins: joins,
-            stateMachine: ServiceMachine(service, wires: coder.wires), logger: logger, onFailure: onFailure)
-        check = raw.commandCheck
-        history.noteStart(logger: logger)
+        try await self.init(
+            ServiceStates(whole: service), coder, configuration, id: id, in: dataDirectory, format: format,
+            joins: joins,
+            logger: logger, onFailure: onFailure)
     }
 
     /// The same with a state in parts that execute side by side.
@@ -55,23 +51,26 @@ public struct ServiceReplica<Service: ReplicatedService>: ServiceEndpoint {
         onFailure: (@Sendable (TriremeError) async -> Void)? = nil
     ) async throws(TriremeError) where Service: PartitionedService {
         let coder = try ServiceCoder<Service>()
-        self.coder = coder
         try configuration.validate()
-        let services = (0..<configuration.partitions).map { Sent(service: partition($0)) }
-        let digest = services.reduce(0) { $0 &+ coder.wires.state.digest(of: $1.service) }
-        let history = try ServiceHistory(
-            directory: dataDirectory, coder.wires, initialDigest: digest, role: configuration.member(id)?.role,
-            logger: logger)
-        raw = try await Replica(
-            configuration, id: id, dataDirectory: dataDirectory, format: format, joins: joins,
-            partition: { ServiceMachine(services[$0].service, wires: coder.wires) }, logger: logger,
-            onFailure: onFailure)
-        check = raw.commandCheck
-        history.noteStart(logger: logger)
+        try await self.init(
+            ServiceStates(partitions: configuration.partitions) { partition($0) }, coder, configuration, id: id,
+            in: dataDirectory, format: format, joins: joins, logger: logger, onFailure: onFailure)
     }
 
-    /// A partition that was sent here, and goes on to the replica.
-    private struct Sent: @unchecked Sendable { let service: Service }
+    private init(
+        _ states: ServiceStates<Service>, _ coder: ServiceCoder<Service>, _ configuration: Configuration, id: Int,
+        in dataDirectory: String, format: Bool, joins: Bool, logger: Logger,
+        onFailure: (@Sendable (TriremeError) async -> Void)?
+    ) async throws(TriremeError) {
+        let history = try ServiceHistory(
+            directory: dataDirectory, coder.wires, initialDigest: states.digest(coder.wires),
+            role: configuration.member(id)?.role, logger: logger)
+        raw = try await Replica(
+            configuration, id: id, dataDirectory: dataDirectory, format: format, joins: joins,
+            machine: coder.wires.machines(of: states), logger: logger, onFailure: onFailure)
+        (self.coder, check) = (coder, raw.commandCheck)
+        history.noteStart(logger: logger)
+    }
 
     /// For a replica that runs already.
     package init(_ raw: Replica, coder: ServiceCoder<Service>) {

@@ -14,6 +14,7 @@ final class Envelopes {
     /// Jobs refer to those that are not spare.
     private var batches: [JudgedBatch] = []
     private var spare: [JudgedBatch] = []
+    private var hasWarned: Bool = false
 
     /// No session keeps a longer reply. Whether a writer drops one differs between replicas, so it must not drop a shorter one ◆.
     @exclusivity(unchecked) private var shortBytes: Int = ReplyBudget.shortBytes
@@ -30,7 +31,19 @@ final class Envelopes {
     var counts: EnvelopeCounts {
         var counts = tally
         (counts.sessions, counts.keptReplyBytes) = (UInt64(table.count), UInt64(kept.byteCount))
+        counts.sessionsMaximum = UInt64(kept.limits.sessions)
         return counts
+    }
+    /// Returns a line for the log when the table of sessions gets nearly full. It comes again only after the table had room.
+    func takeWarning() -> String? {
+        let counts: EnvelopeCounts = counts
+        if counts.sessions * 10 < counts.sessionsMaximum * 8 { hasWarned = false }
+        guard !hasWarned, let line = EnvelopeCounts.warning(sessions: counts.sessions, of: counts.sessionsMaximum)
+        else {
+            return nil
+        }
+        hasWarned = true
+        return line
     }
 
     // MARK: Before execution
@@ -139,6 +152,7 @@ final class Envelopes {
                 if composes { kept.repeatReplies(to: segment.numbers, of: segment.session, into: &composed) }
             case .refuse(let fault):
                 if fault == .expired { tally.commandsExpired += UInt64(count) }
+                if fault == .tooManySessions { tally.sessionsRefused += UInt64(count) }
                 if composes { composed.append(fault, count: count) }
             case .opened, .closed, .keptAlive:
                 if segment.verdict == .closed { kept.end(segment.session) }

@@ -1,15 +1,23 @@
-// Where a typed replica's clients and listeners find the schema in force. The reactor writes it, and any thread reads it.
+// Where a typed replica's clients and listeners find the schema in force, and its metrics the service's figures. The reactor writes it, and any thread reads it.
 import Synchronization
 import TriremeSchema
 
 package final class SchemaBoard: Sendable {
     package let types: ServiceTypes
     package let check: CommandCheck = CommandCheck()
+    private let partitions: [ServiceFigures.Board]
     private let inForce: Mutex<SchemaEdition?> = Mutex(nil)
     private let keys: Mutex<KeyOwner?> = Mutex(nil)
     private let unchecked: Atomic<Int> = Atomic(0)
 
-    package init(_ types: ServiceTypes) { self.types = types }
+    /// `nil` unless it is a typed service.
+    package init?(of state: StateMachines) {
+        guard let types = state.types else { return nil }
+        (self.types, partitions) = (types, state.followers.map(\.figures))
+    }
+
+    /// Of all partitions, about a second old.
+    package var figures: ServiceFigures { partitions.reduce(into: ServiceFigures()) { $0.add($1.figures) } }
 
     /// The newest one that this replica knows of, also while it replays older ones.
     package var edition: SchemaEdition? { inForce.withLock { $0 } }

@@ -60,7 +60,7 @@ final class SchemaWarden: SchemaKeeper {
 
     init(_ state: StateMachines, _ settings: SchemaSettings) {
         (followers, self.settings, memory) = (state.followers, settings, settings.memory)
-        board = settings.board ?? state.types.map(SchemaBoard.init)
+        board = settings.board ?? SchemaBoard(of: state)
         isUnruled = settings.memory?.first == nil
         (limits, migrator) = (ReplayLimits(oldestVersion: state.oldestVersion), Migrator(state))
         let digest = followers.reduce(0) { $0 &+ $1.initialDigest }

@@ -132,6 +132,12 @@ extension CounterRow {
             $0.execution.locks.movedRanges
         },
         CounterRow("sessions", "Sessions that are open in the cluster.", .gauge) { $0.execution.envelopes.sessions },
+        CounterRow("sessionsMaximum", "Sessions that may be open at once; 0 before the first one.", .gauge) {
+            $0.execution.envelopes.sessionsMaximum
+        },
+        CounterRow("sessionsRefused", "Sessions that were not opened, since too many were open.") {
+            $0.execution.envelopes.sessionsRefused
+        },
         CounterRow("sessionReplyBytes", "Bytes of the replies that sessions keep for retries.", .gauge) {
             $0.execution.envelopes.keptReplyBytes
         },

@@ -96,15 +96,33 @@ function refusals(members) {
   }
   byId("none-refused").hidden = reasons.size > 0;
   if (reasons.size === 0) return byId("refused").replaceChildren();
-  const table = element("table");
-  const head = table.createTHead().insertRow();
-  head.append(...members.map((member) => element("th", `replica ${member.id}`)), element("th", "reason"));
-  const body = table.createTBody();
-  for (const [reason, counts] of reasons) {
-    const row = body.insertRow();
-    row.append(...members.map((member) => element("td", whole(counts.get(member.id) ?? 0))), element("td", reason));
-  }
-  byId("refused").replaceChildren(table);
+  const heads = [...members.map((member) => `replica ${member.id}`), "reason"];
+  const rows = [...reasons].map(([reason, counts]) => [...members.map((member) => whole(counts.get(member.id) ?? 0)), reason]);
+  byId("refused").replaceChildren(table(heads, rows));
+}
+
+function table(heads, rows) {
+  const made = element("table");
+  made.createTHead().insertRow().append(...heads.map((head) => element("th", head)));
+  const body = made.createTBody();
+  for (const cells of rows) body.insertRow().append(...cells.map((cell) => element("td", cell)));
+  return made;
+}
+
+// All replicas execute the same commands, so the figures of one are enough: this one's, unless it is a witness.
+function service(cluster) {
+  const members = cluster.members.filter((member) => member.status?.service);
+  const member = members.find((member) => member.id === cluster.replica) ?? members[0];
+  byId("service").hidden = !member;
+  if (!member) return;
+  const { gauges, pendingTimers, commands } = member.status.service;
+  byId("service-source").textContent = `At replica ${member.id}. Commands count from its start.`;
+  const values = gauges.map((gauge) => [gauge.name, gauge.value?.toLocaleString("en") ?? "–"]);
+  values.push(["pending timers", whole(pendingTimers)], ["open sessions", whole(member.status.sessions)]);
+  byId("gauges").replaceChildren(table(["gauge", "value"], values));
+  const mean = (one) => duration(one.executed ? one.nanoseconds / one.executed / 1000 : null);
+  const rows = commands.map((one) => [one.case, whole(one.executed), whole(one.refused), mean(one)]);
+  byId("commands").replaceChildren(table(["command", "executed", "refused", "mean time"], rows));
 }
 
 function events(members) {
@@ -144,6 +162,7 @@ function show(cluster) {
   }
   byId("replicas").classList.remove("gone");
   byId("replicas").replaceChildren(...members.map(card));
+  service(cluster);
   events(members);
   refusals(members);
 }

@@ -194,6 +194,7 @@ package final class AdminSite: AdminPages {
             .init(name: "refused", value: .array(refusals(page))),
             .init(name: "warnings", value: .array((page.warnings(wording) + page.storeWarnings).map(JSON.string))),
         ]
+        if let figures = host?.schemas?.figures { members.append(.init(name: "service", value: figures.json)) }
         return .object(members + [.init(name: "events", value: log.json)])
     }
     private func refusals(_ page: StatusPage) -> [JSON] {

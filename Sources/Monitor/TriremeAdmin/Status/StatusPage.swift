@@ -54,7 +54,9 @@ extension StatusPage {
     package var warnings: [String] { warnings(.command) }
     func warnings(_ wording: Wording) -> [String] {
         let stranger = StrangerWarning.line(subject, { self[$0] }, now: readNanoseconds)
+        let sessions: String? = EnvelopeCounts.warning(sessions: self["sessions"], of: self["sessionsMaximum"])
         return (damageWarnings + (stranger.map { [$0] } ?? [])).map { $0.worded(wording).text }
+            + (sessions.map { [$0] } ?? [])
     }
 
     package var machineLines: [String] { notes.map(\.printable) }

@@ -17,6 +17,8 @@ package struct BenchLimit: Sendable {
     package var note: String
     /// Of several hosts, the one that sets this limit.
     package var host: Int?
+    /// Takes the place of the usual verdict, where more is known of the cause.
+    package var verdict: String?
 
     package init(
         key: String, usedKey: String? = nil, name: String, unit: String, machine: Double, used: Double,
@@ -40,7 +42,7 @@ package struct BenchLimits: Sendable {
     private let isOpenLoop: Bool
 
     /// Below this part of every limit something else binds.
-    private static let binding = 0.7
+    static let binding = 0.7
 
     package init(_ limits: [BenchLimit], paths: PathFigures = PathFigures(), isOpenLoop: Bool) {
         self.paths = paths
@@ -54,6 +56,7 @@ package struct BenchLimits: Sendable {
     }
 
     package var verdict: String {
+        if let verdict = binds?.verdict { return verdict }
         if let binds {
             return
                 "\(binds.name)\(binds.host.map { " of host \($0)" } ?? "") \(binds.name.hasSuffix("s") ? "are" : "is") the bottleneck: \(Format.fixed(binds.share * 100, 0)) % of what there is"

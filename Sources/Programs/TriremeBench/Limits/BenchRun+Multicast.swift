@@ -16,7 +16,8 @@ extension BenchRun {
         if let hosts {
             var slowest = Double.infinity
             for sender in hosts.replicas.indices {
-                let found = try measure(from: sender, hosts, try plan(cluster, sender: sender, result))
+                let others: [Int] = hosts.replicas.indices.filter { $0 != sender }
+                let found = try measure(from: sender, to: others, hosts, try plan(cluster, sender: sender, result))
                 result.hosts[sender].multicastBytesPerSecond = found.bytesPerSecond
                 if sender < lanes { slowest = min(slowest, found.bytesPerSecond) }
                 lost += found.lost
@@ -37,13 +38,29 @@ extension BenchRun {
             lost = found.lost
         }
         try checkInterrupted()
-        return BenchLimit(
+        var limit = BenchLimit(
             key: "multicastGigabytesPerSecond", name: result.paths.way, unit: "GB/s",
             machine: machine * copies / 1e9,
             used: Double(result.counters["batchBytesSent"]) / max(result.seconds, 1e-9) / 1e9,
             note: (hosts == nil ? "one sender" : "each host in turn")
                 + " to \(options.replicas - 1), received and checked"
                 + (lost > 0 ? ", \(lost) batches lost" : ""))
+        if let hosts, limit.share >= BenchLimits.binding, let link = try slowLink(hosts, cluster, result) {
+            limit.verdict = link.verdict(address: cluster.members[link.host].address)
+        }
+        return limit
+    }
+
+    private func slowLink(_ hosts: BenchHosts, _ cluster: Configuration, _ result: BenchResult) throws -> SlowLink? {
+        var rates: [SlowLink.Pair: Double] = [:]
+        for pair in SlowLink.pairs(among: hosts.replicas.count) {
+            var plan: MulticastPlan = try plan(cluster, sender: pair.from, result)
+            // A switch may flood a slow link with a group's packets, although its host has not joined.
+            (plan.addresses, plan.unicastOnly) = ([pair.from, pair.to].map { cluster.members[$0].address }, true)
+            rates[pair] = try measure(from: pair.from, to: [pair.to], hosts, plan).bytesPerSecond
+            try checkInterrupted()
+        }
+        return SlowLink(rates)
     }
 
     /// The replicas have ended, so on other hosts their group and ports are free, and known to the firewalls.
@@ -64,9 +81,8 @@ extension BenchRun {
     }
 
     private func measure(
-        from sender: Int, _ hosts: BenchHosts, _ plan: MulticastPlan
+        from sender: Int, to receivers: [Int], _ hosts: BenchHosts, _ plan: MulticastPlan
     ) throws -> (bytesPerSecond: Double, lost: UInt64) {
-        let receivers = hosts.replicas.indices.filter { $0 != sender }
         for (place, host) in receivers.enumerated() { hosts.replicas[host].post(.receive(plan, member: place + 1)) }
         for host in receivers { _ = try answer(of: hosts.replicas[host], "receive", seconds: 10) }
         hosts.replicas[sender].post(.send(plan))

@@ -37,7 +37,7 @@ package struct LoadOrder: Codable, Sendable {
 
 package struct LoadOptions: Sendable {
     /// Without addresses, the run starts replicas of its own.
-    let order: LoadOrder
+    package let order: LoadOrder
     let connect: HostsOptions.Connect
 
     package init(_ order: LoadOrder, connect: @escaping HostsOptions.Connect) {

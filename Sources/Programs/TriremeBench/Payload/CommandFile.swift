@@ -5,15 +5,23 @@ import TriremeTerminal
 
 /// A line is a command as it stands, in UTF-8 and without its line end. In a file named `*.hex` a line has the command's bytes as hexadecimal digits.
 package struct CommandFile {
+    /// Makes a command of a line's JSON.
+    package typealias Encoder = (ArraySlice<UInt8>) throws(TriremeError) -> [UInt8]
+
     package static let bytesMaximum: Int = 64 << 20
     package static let commandsMaximum: Int = 1_000_000
 
     private let path: String
     private let batchBytes: Int
+    private let encoder: Encoder?
 
-    package init(path: String, batchBytes: Int) {
-        self.path = path
-        self.batchBytes = batchBytes
+    package init(path: String, batchBytes: Int, encoder: Encoder? = nil) {
+        (self.path, self.batchBytes, self.encoder) = (path, batchBytes, encoder)
+    }
+
+    /// Whether a file of this name has JSON, which a typed service needs in its own bytes.
+    package static func isJSON(_ path: String) -> Bool {
+        [".json", ".jsonl", ".ndjson"].contains { path.lowercased().hasSuffix($0) }
     }
 
     package func read() throws(CLIError) -> CommandPool {
@@ -48,7 +56,7 @@ package struct CommandFile {
                         + "hexadecimal lines into a file named *.hex")
             }
             if line.allSatisfy(Self.isBlank) { continue }
-            let command = isHex ? try decode(line, number) : line
+            let command = try isHex ? decode(line, number) : encode(line, number)
             guard command.count <= longest else {
                 throw refusal(
                     "has a command of \(command.count) bytes in line \(number); a batch of \(batchBytes) bytes holds at most "
@@ -63,6 +71,13 @@ package struct CommandFile {
         }
         guard pool.count > 0 else { throw refusal("has no commands: write one on each line") }
         return pool
+    }
+
+    private func encode(_ line: ArraySlice<UInt8>, _ number: Int) throws(CLIError) -> ArraySlice<UInt8> {
+        guard let encoder else { return line }
+        do { return try encoder(line)[...] } catch {
+            throw refusal("has no command of the service in line \(number): \(error)")
+        }
     }
 
     private func decode(_ line: ArraySlice<UInt8>, _ number: Int) throws(CLIError) -> ArraySlice<UInt8> {

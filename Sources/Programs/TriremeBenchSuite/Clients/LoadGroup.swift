@@ -103,7 +103,7 @@ final class LoadGroup {
     }
 
     /// Each thread begins at another member.
-    private static func settings(_ order: LoadOrder, lane: Int) -> RemoteSettings {
+    static func settings(_ order: LoadOrder, lane: Int) -> RemoteSettings {
         let (all, access) = (order.addresses, order.access)
         var settings = RemoteSettings(
             addresses: all.indices.map { all[($0 + lane) % all.count] }, user: access.user, secret: access.secret)

@@ -12,6 +12,7 @@ package struct ClusterDirectory {
     package let configuration: Configuration
     /// Its first start has not come so far that all replicas answered: those that have promised nothing yet have to be formatted.
     package let isNew: Bool
+    let kind: ClientPort
 
     var clusterFile: String { "\(path)/cluster.json" }
     package func replica(_ id: Int) -> String { "\(path)/\(id)" }
@@ -24,12 +25,14 @@ package struct ClusterDirectory {
 
     /// Opens a cluster's directory, or makes a new cluster in an absent or empty one. What is asked for must not contradict what
     /// is there.
+    ///
+    /// - Parameter checkService: refuses a cluster that the program's service cannot run.
     package init(
-        _ path: String, replicas: Int?, respPort: UInt16?, durability: Configuration.Durability?,
+        _ path: String, replicas: Int?, port: UInt16?, kind: ClientPort = .resp, durability: Configuration.Durability?,
         quorums: Configuration.QuorumSystem? = nil, ordering: Configuration.Rounds? = nil, announced: Int? = nil,
-        partitions: Int? = nil, shards: Int? = nil
+        partitions: Int? = nil, shards: Int? = nil, checkService: (Configuration) throws -> Void = { _ in }
     ) throws {
-        self.path = path
+        (self.path, self.kind) = (path, kind)
         let file = "\(path)/cluster.json"
         if access(file, F_OK) == 0 {
             configuration = try ClusterFile.loadFounding(file)
@@ -39,8 +42,14 @@ package struct ClusterDirectory {
                 )
             }
             isNew = access("\(path)/\(Self.markName)", F_OK) == 0
+            try checkService(configuration)
+            guard let first = configuration.members[0][keyPath: kind.path] else {
+                throw CLIError(
+                    "\(file) has no \(kind.setting), so another program has made this cluster: run that one, or give another --data"
+                )
+            }
             try check(replicas, configuration.members.count, "--replicas", file)
-            try check(respPort, configuration.members[0].respPort ?? 0, "--resp-port", file)
+            try check(port, first, "--\(kind.option)", file)
             try check(durability?.rawValue, configuration.durability.rawValue, "--durability", file)
             try check(
                 shards.map(String.init), configuration.shards.isEmpty ? "none" : "\(configuration.shards.count)",
@@ -63,13 +72,14 @@ package struct ClusterDirectory {
             throw CLIError(
                 errno == EEXIST
                     ? "\(path) is not empty and has no cluster.json; give --data an absent or empty directory, or one that "
-                        + "trireme cluster made"
+                        + "\(Terminal.programName) cluster made"
                     : "\(path) cannot be made (\(String(cString: strerror(errno)))); its parent must be there and writable"
             )
         }
         let new = try Self.new(
-            replicas ?? quorums?.namedMembers ?? 3, shards: shards, respPort, durability ?? .disk, quorums,
+            replicas ?? quorums?.namedMembers ?? 3, shards: shards, port, kind, durability ?? .disk, quorums,
             ordering ?? .classic, announced ?? 0, partitions ?? 1)
+        try checkService(new)
         isNew = true
         // The mark first, and the file in one piece: wherever this is interrupted, the next start goes on with it.
         let mark = "\(path)/\(Self.markName)"
@@ -125,7 +135,7 @@ package struct ClusterDirectory {
 
     /// - Parameter quorums: with shards, those of each shard.
     private static func new(
-        _ replicas: Int, shards: Int?, _ respPort: UInt16?, _ durability: Configuration.Durability,
+        _ replicas: Int, shards: Int?, _ port: UInt16?, _ kind: ClientPort, _ durability: Configuration.Durability,
         _ quorums: Configuration.QuorumSystem?, _ ordering: Configuration.Rounds, _ announced: Int,
         _ partitions: Int
     ) throws -> Configuration {
@@ -135,7 +145,7 @@ package struct ClusterDirectory {
         if let shards, !(1...Configuration.Shard.mostOnHost).contains(shards) {
             throw CLIError("--shards is \(shards); a host runs 1 to \(Configuration.Shard.mostOnHost)")
         }
-        let ports = try LocalPorts(members: replicas, shards: shards, respPort: respPort)
+        let ports = try LocalPorts(members: replicas, shards: shards, port: port, kind: kind)
         // Each shard's UDP ports begin 32 above those of the one before.
         var configuration = Configuration(
             clusterID: .random(), members: (0..<replicas).map(ports.member), interface: "lo",
@@ -149,6 +159,8 @@ package struct ClusterDirectory {
             configuration.segmentMebibytes = max(4, configuration.segmentMebibytes / shards)
         }
         configuration.keyFile = keyName
+        // `trireme serve` must not take the place of another service.
+        configuration.isOperable = kind != .resp
         configuration.rounds = ordering
         configuration.announcedMembers = announced
         configuration.partitions = partitions
@@ -183,16 +195,5 @@ package struct ClusterDirectory {
             }
         }
         return true
-    }
-}
-
-extension Configuration {
-    /// Those of one process, each with its shard.
-    package func respPorts(of id: Int) -> [(shard: Int, port: UInt16)] {
-        guard let first = member(id)?.respPort else { return [] }
-        guard !shards.isEmpty else { return [(0, first)] }
-        return shards.filter { $0.seat(of: id) != nil }.map {
-            ($0.id, first &+ UInt16(clamping: $0.portOffset ?? $0.id))
-        }
     }
 }

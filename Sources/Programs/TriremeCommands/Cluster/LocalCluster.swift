@@ -7,6 +7,7 @@ import TriremeTerminal
 
 final class LocalCluster {
     private let directory: ClusterDirectory
+    private let serveOptions: [String]
     private let signals: SignalWatch
     private let control: ControlSocket
     private var children: [Int: ChildProcess] = [:]
@@ -17,24 +18,27 @@ final class LocalCluster {
     /// The start is over.
     private var isUp: Bool = false
 
-    init(_ directory: ClusterDirectory, signals: SignalWatch) throws {
-        self.directory = directory
+    init(_ directory: ClusterDirectory, serveOptions: [String], signals: SignalWatch) throws {
+        (self.directory, self.serveOptions) = (directory, serveOptions)
         self.signals = signals
         configuration = directory.configuration
         control = try ControlSocket(in: directory.path)
     }
 
     private var noun: String { directory.noun }
+    private var kind: ClientPort { directory.kind }
+    private func ports(of id: Int) -> [(shard: Int, port: UInt16)] { kind.ports(of: id, in: configuration) }
 
     /// Runs until a signal says end.
     /// - Throws: an exit code, when the cluster could not be started whole.
     func run() throws {
-        defer { Array(children.values).end(patienceMilliseconds: 5_000) }
+        // A program's task and its replica each have 5 s to end.
+        defer { Array(children.values).end(patienceMilliseconds: kind == .resp ? 5_000 : 12_000) }
         if !directory.isNew { try followDirectory() }
         for member in configuration.members {
-            for (_, port) in configuration.respPorts(of: member.id) where try !waitUntilFree(port) {
+            for (_, port) in self.ports(of: member.id) where try !waitUntilFree(port) {
                 throw CLIError(
-                    "port \(port) for \(noun) \(member.id) is in use (`ss -ltnp` shows by whom): give another --resp-port to "
+                    "port \(port) for \(noun) \(member.id) is in use (`ss -ltnp` shows by whom): give another --\(kind.option) to "
                         + "a new --data, or free it")
             }
         }
@@ -55,8 +59,8 @@ final class LocalCluster {
         if let page = configuration.members[0].adminAddress.flatMap(HostPort.init), Self.listens(page.port) {
             Terminal.say("\(configuration.tls == nil ? "http" : "https")://\(page)/ shows how they fare")
         }
-        if !configuration.shards.isEmpty,
-            let port = children.keys.sorted().flatMap(configuration.respPorts).first(where: { Self.listens($0.port) })?
+        if kind == .resp, !configuration.shards.isEmpty,
+            let port = children.keys.sorted().flatMap(ports).first(where: { Self.listens($0.port) })?
                 .port
         {
             Terminal.say(
@@ -90,7 +94,7 @@ final class LocalCluster {
                 Terminal.say(line(host.id))
             }
         } catch {
-            Terminal.complain("trireme cluster: \(error)")
+            Terminal.complain("\(Terminal.programName) cluster: \(error)")
             reviewedAt = .now + .seconds(10)
         }
     }
@@ -101,29 +105,34 @@ final class LocalCluster {
             "--parent", "\(getpid())", "--quiet",
         ]
         if format { arguments.append("--format") }
-        return try ChildProcess(name: "\(noun) \(replica)", arguments: arguments)
+        return try ChildProcess(name: "\(noun) \(replica)", arguments: arguments + serveOptions)
     }
 
     private func line(_ replica: Int) -> String {
         let (ports, process) = (
-            configuration.respPorts(of: replica).map(\.port),
+            self.ports(of: replica).map(\.port),
             "\(noun) \(replica) pid \(children[replica]?.processID ?? 0)"
         )
         guard let first = ports.first, let last = ports.last else { return "\(process) has no shard" }
+        let address: String = configuration.member(replica)?.address ?? ""
+        // Such a client needs only the port that hands out the map.
+        if kind == .native, let port = configuration.member(replica)?.clientPort {
+            return "\(process) \(kind.label) \(address):\(port)"
+        }
         let isRun = ports.count > 1 && Int(last) - Int(first) == ports.count - 1
         let span = isRun ? "\(first)-\(last)" : ports.map(String.init).joined(separator: ",")
-        return "\(process) resp \(configuration.member(replica)?.address ?? ""):\(span)"
+        return "\(process) \(kind.label) \(address):\(span)"
     }
 
     /// Whether the replica came up and listens; `false` when it or the cluster was ended before.
     private func waitUntilItAnswers(_ replica: Int) throws -> Bool {
-        var ports = configuration.respPorts(of: replica)
+        var ports = self.ports(of: replica)
         var missing = ports
         while children[replica]?.isRunning == true {
             // A change that was in flight may take a shard off the host meanwhile.
             if !directory.isNew, .now > reviewedAt + .milliseconds(500) {
                 try followDirectory()
-                ports = configuration.respPorts(of: replica)
+                ports = self.ports(of: replica)
                 missing = ports
             }
             missing.removeAll { Self.listens($0.port) }
@@ -148,8 +157,8 @@ final class LocalCluster {
                 continue
             }
             Terminal.complain(
-                "trireme cluster: \(noun) \(replica) (pid \(child.processID)) \(child.end?.description ?? "ended"); "
-                    + "`trireme cluster --data \(directory.path) --restart \(replica)` starts it again")
+                "\(Terminal.programName) cluster: \(noun) \(replica) (pid \(child.processID)) \(child.end?.description ?? "ended"); "
+                    + "`\(Terminal.programName) cluster --data \(directory.path) --restart \(replica)` starts it again")
         }
     }
 

@@ -3,30 +3,29 @@ import Trireme
 import TriremeTerminal
 
 package struct LocalPorts {
-    private static var usualRespPort: Int { 6_401 }
-
-    /// Each replica or host has so many RESP ports in a row.
+    private let kind: ClientPort
+    /// Each replica or host has so many ports for clients in a row.
     private let each: Int
-    private let respPort: Int
+    private let firstPort: Int
     private let adminPort: Int?
 
     /// - Parameters:
-    ///   - respPort: `nil` for the usual one. A cluster with shards needs many, and takes the first that are free from there on.
+    ///   - port: `nil` for the usual one. A cluster with shards needs many, and takes the first that are free from there on.
     ///   - draws: where the admin ports may begin.
     package init(
-        members: Int, shards: Int?, respPort: UInt16?,
+        members: Int, shards: Int?, port: UInt16?, kind: ClientPort = .resp,
         draws: [Int] = (0..<64).map { _ in Int.random(in: 20_000...30_000) }
     ) throws(CLIError) {
-        each = shards ?? 1
+        (self.kind, each) = (kind, kind.count(shards: shards))
         let count = members * each
-        let starts = stride(from: Self.usualRespPort, to: 20_000 - count, by: 100)
-        let free = shards == nil || respPort != nil ? nil : starts.first { Self.areFree($0..<$0 + count) }
-        let first = respPort.map(Int.init) ?? free ?? Self.usualRespPort
+        let starts = stride(from: kind.usual, to: 20_000 - count, by: 100)
+        let free = shards == nil || port != nil ? nil : starts.first { Self.areFree($0..<$0 + count) }
+        let first = port.map(Int.init) ?? free ?? kind.usual
         guard first > 0, first + count - 1 <= 65_535 else {
-            throw CLIError("--resp-port is \(first); \(count) ports from it on must be in 1 ... 65535")
+            throw CLIError("--\(kind.option) is \(first); \(count) ports from it on must be in 1 ... 65535")
         }
-        self.respPort = first
-        // The RESP ports are free too until the replicas start.
+        firstPort = first
+        // The clients' ports are free too until the replicas start.
         adminPort = draws.first {
             !($0..<$0 + members).overlaps(first..<first + count) && Self.areFree($0..<$0 + members)
         }
@@ -34,9 +33,10 @@ package struct LocalPorts {
 
     /// Where no admin ports were free, the cluster does without a page.
     package func member(_ id: Int) -> Configuration.Member {
-        Configuration.Member(
-            id: id, address: "127.0.0.1", respPort: UInt16(respPort + id * each),
-            adminAddress: adminPort.map { "127.0.0.1:\($0 + id)" })
+        var member = Configuration.Member(
+            id: id, address: "127.0.0.1", adminAddress: adminPort.map { "127.0.0.1:\($0 + id)" })
+        member[keyPath: kind.path] = UInt16(firstPort + id * each)
+        return member
     }
 
     private static func areFree(_ ports: Range<Int>) -> Bool {

@@ -31,6 +31,11 @@ struct InitCommand: ParsableCommand {
     var user: String = "admin"
     @Option(help: ArgumentHelp("The port for Redis clients. Further members on a host count up.", valueName: "port"))
     var respPort: Int = 6379
+    @Option(
+        help: ArgumentHelp(
+            "For a ServiceProgram: the port for its clients, in place of --resp-port. It counts up too.",
+            valueName: "port"))
+    var clientPort: Int?
     @Option(help: ArgumentHelp("The port for operators and metrics. It counts up too.", valueName: "port"))
     var adminPort: Int = 7401
 
@@ -43,7 +48,8 @@ struct InitCommand: ParsableCommand {
         do {
             let members = try addresses.map(CertifiedHost.init)
             let hosts = CertifiedHost.merged(members)
-            let file = try NewClusterFile(hosts: members, respPort: respPort, adminPort: adminPort)
+            let file = try NewClusterFile(
+                hosts: members, clients: clientPort.map { (.native, $0) } ?? (.resp, respPort), adminPort: adminPort)
             let (authority, root) = try CertificateAuthority.make(
                 name: "Trireme authority \(file.configuration.clusterID)", now: time(nil))
             let (keys, secret) = (KeyFile(), Array(SecretHash.generateSecret().utf8))
@@ -74,21 +80,26 @@ struct InitCommand: ParsableCommand {
             return "    \(host.installCommand) && systemctl enable --now --no-block \(units.joined(separator: " "))"
         }
         let (first, authority) = (hosts[0].address, CertifiedHost.authorityName)
+        let client: String =
+            clientPort.map { "trireme call \(IPAddress.join(first, $0)) --authority \(authority) --user \(user)" }
+            ?? "redis-cli -h \(first) -p \(respPort) --tls --cacert \(authority) --user \(user) --askpass"
+        let program: String = clientPort == nil ? "trireme" : "YOUR-PROGRAM"
+        let unit: String = clientPort == nil ? "" : " Name your program in the unit's ExecStart."
         return """
 
             Wrote \(output.printable), with one folder for each host. The paths below start there.
 
-            1. Install the package trireme on each host, and copy that host's folder to it. Run its line there, as root:
+            1. Install the package trireme on each host, and copy that host's folder to it.\(unit) Run its line there, as root:
 
             \(starts.joined(separator: "\n"))
 
                Without systemd, start each member like this one:
 
-                trireme serve --config \(first)/\(NewClusterFile.name) --replica 0 --data data-0 --format
+                \(program) serve --config \(first)/\(NewClusterFile.name) --replica 0 --data data-0 --format
 
             2. Once all members run, connect with the secret of \(user):
 
-                redis-cli -h \(first) -p \(respPort) --tls --cacert \(authority) --user \(user) --askpass
+                \(client)
                 trireme status --at \(IPAddress.join(first, adminPort)) --authority \(authority) --user \(user)
 
             3. Keep \(CertifiedHost.authorityKeyName) safe, and off the hosts. The hosts' certificates expire on \(TLSFiles.date(expiry)).

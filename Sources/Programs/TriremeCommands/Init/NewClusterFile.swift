@@ -13,15 +13,15 @@ struct NewClusterFile {
     /// The host names that this machine cannot look up. The members may still know them.
     let unknownNames: [String]
 
-    /// - Parameter hosts: one for each member. Members that share a host get the ports after `respPort` and `adminPort`.
-    init(hosts: [CertifiedHost], respPort: Int, adminPort: Int) throws {
+    /// - Parameter hosts: one for each member. Members that share a host get the ports after those that are named.
+    init(hosts: [CertifiedHost], clients: (kind: ClientPort, port: Int), adminPort: Int) throws {
         if let local = hosts.first(where: \.isLoopback), let other = hosts.first(where: { !$0.isLoopback }) {
             throw CLIError(
                 "\(other.address) cannot reach a member at \(local.address): give that member its address in the network"
             )
         }
         let offsets = hosts.indices.map { id in hosts[..<id].count { $0.address == hosts[id].address } }
-        try Self.checkPorts(resp: respPort, admin: adminPort, count: (offsets.max() ?? 0) + 1)
+        try Self.checkPorts(clients, admin: adminPort, count: (offsets.max() ?? 0) + 1)
 
         // The addresses decide the family, and so which address of a name counts.
         let id = ClusterID.random()
@@ -37,7 +37,8 @@ struct NewClusterFile {
             let admin = IPAddress.join(
                 HostName.isNeeded(host.address) ? anyAddress : host.address, adminPort + offsets[id])
             return JSON.members([
-                "id": .integer(id), "address": .string(host.address), "respPort": .integer(respPort + offsets[id]),
+                "id": .integer(id), "address": .string(host.address),
+                clients.kind.setting: .integer(clients.port + offsets[id]),
                 "adminAddress": .string(admin),
             ]).line
         }
@@ -51,7 +52,7 @@ struct NewClusterFile {
               "members": [
                 \(members.joined(separator: ",\n    "))
               ],\(Self.quorumSetting(members: hosts.count).map { "\n  \($0)," } ?? "")
-              "keyFile": "\(Self.keyName)",
+              \(clients.kind == .resp ? "" : "\"operable\": true,\n  ")"keyFile": "\(Self.keyName)",
               "usersFile": "\(Self.usersName)",
               "tls": \(tls.line)
             }
@@ -70,14 +71,15 @@ struct NewClusterFile {
     }
 
     /// - Parameter count: how many ports of each kind the fullest host needs.
-    private static func checkPorts(resp: Int, admin: Int, count: Int) throws {
+    private static func checkPorts(_ clients: (kind: ClientPort, port: Int), admin: Int, count: Int) throws {
+        let name: String = "--" + clients.kind.option
         let allowed = 1...max(1, Int(UInt16.max) + 1 - count)
-        for (option, port) in [("--resp-port", resp), ("--admin-port", admin)] where !allowed.contains(port) {
+        for (option, port) in [(name, clients.port), ("--admin-port", admin)] where !allowed.contains(port) {
             throw CLIError("\(option) is \(port): give a port from 1 to \(allowed.upperBound)")
         }
-        guard abs(resp - admin) < count else { return }
+        guard abs(clients.port - admin) < count else { return }
         throw CLIError(
-            "--resp-port is \(resp) and --admin-port is \(admin), so a host would use a port twice: give ports that are at least \(count) apart"
+            "\(name) is \(clients.port) and --admin-port is \(admin), so a host would use a port twice: give ports that are at least \(count) apart"
         )
     }
 }

@@ -15,7 +15,7 @@ struct NewMachine {
     /// `trireme serve` cannot take the place of an embedded service.
     static func ofEmbedded(_ name: String, asking words: String) -> String {
         "Write the cluster file here:\n\n    trireme member file \(words) >cluster.json\n\nCopy it to the new machine. Start your service there as "
-            + "\(name), with an empty directory and its option to join: joins in Swift, TRIREME_JOIN in C, join in C++ and Rust."
+            + "\(name), with an empty directory and its option to join: serve --join in a ServiceProgram, joins in Swift, TRIREME_JOIN in C, join in C++ and Rust."
     }
 
     /// Why no admin address would give the new machine the cluster file.

@@ -1,24 +1,25 @@
-// `trireme recover`: when too few members are left, the state of one of them becomes a file, with which a new cluster begins.
+// `recover`: when too few members are left, the state of one of them becomes a file, with which a new cluster begins.
 import ArgumentParser
 import Glibc
 import Trireme
 import TriremeCLISupport
-import TriremeExecution
-import TriremeKeyValue
 import TriremeRuntime
 import TriremeShards
 import TriremeTerminal
 
-struct RecoverCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "recover", abstract: "Save what one member still holds, when too few are left to decide anything.",
-        discussion: """
-            Reads the data directory of a member that does not run, and changes nothing there. It says how far that state reaches, and \
-            what is lost with the other members. With --accept-loss it then writes the state to a file, and prints the commands \
-            that begin a new cluster with it.
+package struct RecoverCommand<Service: ServedService>: ParsableCommand {
+    package static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: "recover",
+            abstract: "Save what one member still holds, when too few are left to decide anything.",
+            discussion: """
+                Reads the data directory of a member that does not run, and changes nothing there. It says how far that state reaches, and \
+                what is lost with the other members. With --accept-loss it then writes the state to a file, and prints the commands \
+                that begin a new cluster with it.
 
-            Bring members back instead, as long as their disks are whole: nothing is lost then.
-            """)
+                Bring members back instead, as long as their disks are whole: nothing is lost then.
+                """)
+    }
 
     @Argument(help: ArgumentHelp("The file to make, with --accept-loss.", valueName: "file"))
     var file: String?
@@ -35,13 +36,15 @@ struct RecoverCommand: ParsableCommand {
     var beforeSlot: UInt64?
     @OptionGroup var shard: ShardOption
 
-    func validate() throws {
+    package init() {}
+
+    package func validate() throws {
         guard !acceptLoss || file != nil else {
             throw ValidationError("--accept-loss writes a file: name one that does not exist yet")
         }
     }
 
-    func run() throws {
+    package func run() throws {
         do {
             let config =
                 config ?? (ServedMember.isKept(in: from) ? ServedMember.keptFile(in: from) : "\(parent)cluster.json")
@@ -52,9 +55,10 @@ struct RecoverCommand: ParsableCommand {
             // --from may name the shard's own directory, too.
             let isHost = try HostDirectory.record(at: from) != nil
             let directory = isHost ? try ShardOption.directory(from, shard: shard.id).path : from
+            try Service.check(ClusterFile.load(config), source: config, directory: directory, isWitness: false)
             var progress = ByteProgress()
             let found = try ReplicaHost.recover(
-                configuration, dataDirectory: directory, machine: .keyValue(configuration), to: file ?? "",
+                configuration, dataDirectory: directory, machine: Service.makeMachine(configuration), to: file ?? "",
                 beforeSlot: beforeSlot,
                 progress: { progress.tell($0, $1, of: $2) },
                 acceptsLoss: {
@@ -70,9 +74,11 @@ struct RecoverCommand: ParsableCommand {
                 return
             }
             Terminal.say("\(file) has the state at slot \(found.slot), \(Format.grouped(found.lengthBytes)) bytes.")
-            Terminal.say(
-                "That is a state of the key-value service. A service that embeds Trireme has to call Replica.recover or trireme_recover instead."
-            )
+            if Service.port == .resp {
+                Terminal.say(
+                    "That is a state of the key-value service. A service that embeds Trireme has to call Replica.recover or trireme_recover instead."
+                )
+            }
             if let shard = shard.id { return tellCommands(shard: shard, config, file) }
             try tellCommands(configuration, config, file, clusterID: found.drawClusterID())
         } catch let code as ExitCode {
@@ -168,7 +174,9 @@ struct RecoverCommand: ParsableCommand {
         }
         Terminal.say("\nThen start all of them:\n")
         for member in configuration.members {
-            Terminal.say("    trireme serve --config new.json --replica \(member.id) --data \(directory(member.id))")
+            Terminal.say(
+                "    \(Terminal.programName) serve --config new.json --replica \(member.id) --data \(directory(member.id))"
+            )
         }
     }
     /// Only voters found a cluster, and their numbers have no gaps.
@@ -178,10 +186,14 @@ struct RecoverCommand: ParsableCommand {
         founding.members = changed.members.filter { $0.role != .witness }
         for id in founding.members.indices { (founding.members[id].id, founding.members[id].role) = (id, .voter) }
         // The cluster does not record the ports of a member that was added.
-        for id in founding.members.indices where founding.members[id].respPort == nil {
-            let taken = founding.members.filter { $0.address == founding.members[id].address }.compactMap(\.respPort)
-            let first = founding.members.compactMap(\.respPort).first ?? 6_401
-            founding.members[id].respPort = (first...UInt16.max).first { !taken.contains($0) }
+        let path = Service.port.path
+        let needsPorts: Bool = Service.port == .resp || founding.members.contains { $0[keyPath: path] != nil }
+        for id in founding.members.indices where needsPorts && founding.members[id][keyPath: path] == nil {
+            let taken = founding.members.filter { $0.address == founding.members[id].address }.compactMap {
+                $0[keyPath: path]
+            }
+            let first = founding.members.compactMap { $0[keyPath: path] }.first ?? UInt16(Service.port.usual)
+            founding.members[id][keyPath: path] = (first...UInt16.max).first { !taken.contains($0) }
         }
         if founding.members.count < 3 { founding.allowSingleCopy = true }
         // These may have been meant for members that have left.
@@ -200,24 +212,5 @@ struct RecoverCommand: ParsableCommand {
         }
         guard !plain || path.isEmpty else { return path }
         return "'" + path.split(separator: "'", omittingEmptySubsequences: false).joined(separator: "'\\''") + "'"
-    }
-}
-
-extension StateMachines {
-    /// The key-value service, as ``Serve`` runs it.
-    ///
-    /// - Parameter figures: those of each partition are told what INFO shows.
-    static func keyValue(
-        _ configuration: Configuration, _ figures: [KeyValueFigures]? = nil, signal: ShardSignal? = nil
-    ) -> StateMachines {
-        func tidy(store: inout KeyValueStore) -> Bool { store.tidy() }
-        func tidy(shard: inout KeyValueShard) -> Bool { shard.tidy() }
-        guard configuration.partitions == 1 else {
-            return StateMachines(partitions: configuration.partitions) { KeyValueStore(figures: figures?[$0]) }
-                .tidying(tidy(store:))
-        }
-        return StateMachines(
-            KeyValueShard(figures: figures?[0], signal: signal, expectsSteps: configuration.share != nil)
-        ).tidying(tidy(shard:)).showing(signal)
     }
 }

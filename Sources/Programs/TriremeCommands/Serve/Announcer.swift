@@ -5,10 +5,13 @@ struct Announcer: Sendable {
     let manager: ServiceManager = .ofThisProcess
     let isQuiet: Bool
 
-    func say(_ line: String) { if !isQuiet { ServeOutput.write { Terminal.say(line) } } }
+    func say(_ line: String) { if !isQuiet { ServeOutput.shared.tell(line, level: .info) { Terminal.say(line) } } }
 
     /// Something that is no reason to end.
     static func warn(_ sentence: String?) {
-        if let sentence { ServeOutput.write { Terminal.complain("trireme serve: \(sentence)") } }
+        guard let sentence else { return }
+        ServeOutput.shared.tell(sentence, level: .warning) {
+            Terminal.complain("\(Terminal.programName) serve: \(sentence)")
+        }
     }
 }

@@ -13,6 +13,8 @@ struct HostWatch {
     /// `nil` until the host is ready.
     private var told: String?
 
+    var isReady: Bool { told != nil }
+
     init(host: Int, _ announcer: Announcer) { (self.host, self.announcer) = (host, announcer) }
 
     mutating func review(_ shards: [ShardSupervisor.Status]) {

@@ -1,4 +1,4 @@
-// Has one replica read its key file again. A SIGHUP during its start is not lost: the file is read when the start is over.
+// Has one replica read its key file again. A request during its start is not lost: the file is read when the start is over.
 import Logging
 import Synchronization
 import Trireme
@@ -6,7 +6,8 @@ import Trireme
 final class KeyReload: Sendable {
     private struct State {
         weak var host: ReplicaHost?
-        var isDue: Bool = false
+        /// The cause of a request that waits for the start.
+        var due: String?
     }
     private let logger: Logger
     private let state: Mutex<State> = Mutex(State())
@@ -14,22 +15,22 @@ final class KeyReload: Sendable {
     init(logger: Logger) { self.logger = logger }
 
     func attach(_ host: ReplicaHost) {
-        let isDue = state.withLock { state in
+        let due: String? = state.withLock { state in
             state.host = host
-            return state.isDue
+            return state.due.take()
         }
-        if isDue { _ = reload() }
+        if let due { _ = reload(because: due) }
     }
 
     /// Returns false if the replica has refused the file.
-    func reload() -> Bool {
+    func reload(because cause: String) -> Bool {
         let host = state.withLock { state in
             let host = state.host
-            state.isDue = host == nil
+            state.due = host == nil ? cause : nil
             return host
         }
         do { try host?.reloadKeys() } catch {
-            logger.error("SIGHUP: \(error.message); the secrets that were read before stay in use")
+            logger.error("\(cause): \(error.message); the secrets that were read before stay in use")
             return false
         }
         return true

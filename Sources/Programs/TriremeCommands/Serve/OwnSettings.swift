@@ -5,8 +5,6 @@ import Trireme
 struct OwnSettings: ParsableArguments, Sendable {
     static let title: String = "Where this machine differs from the cluster file"
 
-    @Option(help: ArgumentHelp("The TCP port for this replica's clients.", valueName: "port"))
-    var respPort: UInt16?
     @Option(
         help: ArgumentHelp(
             "An IPv4 or IPv6 address at which clients are served. Repeat it for several.", valueName: "address"))
@@ -38,7 +36,6 @@ struct OwnSettings: ParsableArguments, Sendable {
 
     /// - Parameter place: that of this member in the list.
     func apply(to configuration: inout Configuration, at place: Int) throws(TriremeError) {
-        if let respPort { configuration.members[place].respPort = respPort }
         if let adminAddress { configuration.members[place].adminAddress = adminAddress }
         if !clientAddress.isEmpty { configuration.members[place].clientAddresses = clientAddress }
         if let bindAddress { configuration.members[place].bindAddress = bindAddress }

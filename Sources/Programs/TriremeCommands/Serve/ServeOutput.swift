@@ -1,17 +1,50 @@
-// The one thread that writes what `trireme serve` prints and logs. A pipe that nobody reads blocks only that thread.
+// The one thread that writes what `serve` prints and logs. A pipe that nobody reads blocks only that thread.
 import Glibc
 import Logging
+import Synchronization
 import Trireme
+import TriremeTerminal
 
-enum ServeOutput {
+final class ServeOutput: Sendable {
+    private static let chosen: Mutex<ServeOutput?> = Mutex(nil)
+    /// That of the process. Without a call of ``begin(_:isQuiet:)`` it writes text.
+    static var shared: ServeOutput {
+        chosen.withLock { chosen in
+            let output: ServeOutput = chosen ?? ServeOutput(format: .text, level: .info)
+            chosen = output
+            return output
+        }
+    }
+    /// - Parameter isQuiet: leaves out what is only information. The lines about remote changes are notices.
+    static func begin(_ options: LogOptions, isQuiet: Bool) {
+        let level: Logger.Level = options.logLevel?.logged ?? (isQuiet ? .notice : .info)
+        chosen.withLock { $0 = ServeOutput(format: options.logFormat, level: level) }
+    }
+
+    private let format: LogOptions.Format
+    private let direct: Logger
     /// `nil` where no thread can be started. The replica then fails to start, and says so.
-    private static let log: ReplicaLog? = try? ReplicaLog(Logger(label: "trireme"), threadPrefix: "serve")
+    private let log: ReplicaLog?
 
-    static var logger: Logger { log?.relayed ?? Logger(label: "trireme") }
-    static func write(_ line: @escaping @Sendable () -> Void) { if let log { log.write(line) } else { line() } }
+    private init(format: LogOptions.Format, level: Logger.Level) {
+        var logger: Logger =
+            format == .json ? Logger(label: "trireme") { _ in JSONLogHandler() } : Logger(label: "trireme")
+        logger.logLevel = level
+        (self.format, direct, log) = (format, logger, try? ReplicaLog(logger, threadPrefix: "serve"))
+    }
+
+    var logger: Logger { log?.relayed ?? direct }
+
+    /// Writes a line that is for the operator in text, whatever the log's level. In JSON it is a line of the log.
+    ///
+    /// - Parameter asText: prints it.
+    func tell(_ line: String, level: Logger.Level, asText: @escaping @Sendable () -> Void) {
+        guard format == .text else { return logger.log(level: level, "\(line)") }
+        if let log { log.write(asText) } else { asText() }
+    }
 
     /// Waits for the lines so far, for a second at most. Then it ends the process, since `exit` would wait for the blocked stream.
-    static func flush(orExitWith code: Int32) {
+    func flush(orExitWith code: Int32) {
         log?.flush()
         if log?.hasBacklog == true { _exit(code) }
     }

@@ -1,4 +1,4 @@
-// What signals mean to `trireme serve`: SIGHUP reads the secret files again where there are any, and all others end it.
+// What `serve` reacts to: it reads the secret files again when they change, and at SIGHUP where there are any. All other signals end it.
 import Glibc
 import Logging
 import Trireme
@@ -7,6 +7,7 @@ import TriremeTerminal
 
 final class ServeSignals {
     private let signals: SignalWatch
+    private var changes: FileChanges
     private let access: Access
     private let logger: Logger
     private let reloads: Bool
@@ -18,39 +19,52 @@ final class ServeSignals {
     ///   - isManaged: a service manager has started the process. Its "reload" must never end a replica.
     ///   - keys: of the replicas in this process.
     init(
-        _ signals: SignalWatch, _ configuration: Configuration, access: Access, isManaged: Bool, logger: Logger,
-        onReload: @escaping () -> Void = {}, keys: @escaping () -> [KeyReload]
+        _ signals: SignalWatch, _ changes: FileChanges, _ configuration: Configuration, access: Access, isManaged: Bool,
+        logger: Logger, onReload: @escaping () -> Void = {}, keys: @escaping () -> [KeyReload]
     ) {
+        (self.signals, self.changes, self.access, self.logger) = (signals, changes, access, logger)
         (self.keys, self.onReload) = (keys, onReload)
-        self.signals = signals
-        self.access = access
-        self.logger = logger
         hasKeys = configuration.encryptionInUse != .off
-        reloads =
-            isManaged || configuration.keyFile != nil || configuration.tls != nil || configuration.usersFile != nil
+        reloads = isManaged || !configuration.secretFiles.isEmpty
     }
 
-    /// Handles a signal that has arrived. Returns false if the process shall end.
+    /// Handles a signal that has arrived, and files that have changed. Returns false if the process shall end.
     func goesOn() -> Bool {
-        guard case .end(let signal) = signals.wait(milliseconds: 0) else { return true }
+        guard case .end(let signal) = signals.wait(milliseconds: 0) else {
+            let changed: [String] = changes.take()
+            if !changed.isEmpty { reload(because: "a change of \(changed.joined(separator: " and ").printable)") }
+            return true
+        }
         guard signal == SIGHUP, reloads else { return false }
-        reloadAccess(keysAreRead: !hasKeys || !keys().map { $0.reload() }.contains(false))
+        changes.skip()
+        reload(because: "SIGHUP")
         return true
     }
 
-    private func reloadAccess(keysAreRead: Bool) {
+    private func reload(because cause: String) {
+        let keysAreRead: Bool = !hasKeys || !keys().map { $0.reload(because: cause) }.contains(false)
         let errors = access.reload()
         onReload()
-        for error in errors { logger.error("SIGHUP: \(error.message); what was read before stays in use") }
+        for error in errors { logger.error("\(cause): \(error.message); what was read before stays in use") }
         for warning in access.warnings { logger.warning("\(warning)") }
         let inUse = access.summary
         guard !inUse.isEmpty else {
             if !hasKeys {
-                logger.info("SIGHUP: this replica has no file to read again; a changed cluster file needs a restart")
+                logger.info("\(cause): this replica has no file to read again; a changed cluster file needs a restart")
             }
             return
         }
         let outcome = keysAreRead && errors.isEmpty ? "the files were read again" : "not all files could be read again"
-        logger.info("SIGHUP: \(outcome); in use: \(inUse.joined(separator: " and "))")
+        logger.info("\(cause): \(outcome); in use: \(inUse.joined(separator: " and "))")
+    }
+}
+
+extension Configuration {
+    /// The files that a running replica can read again.
+    var secretFiles: [String] {
+        let all: [String?] = [
+            keyFile, usersFile, tls?.certificate, tls?.privateKey, tls?.authority, tls?.clientAuthority,
+        ]
+        return Set(all.compactMap(\.self)).sorted()
     }
 }

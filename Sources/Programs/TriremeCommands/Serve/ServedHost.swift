@@ -1,4 +1,4 @@
-// A host with shards in `trireme serve`: it embeds a ``ShardHost``, gives each shard a page and a RESP port, and passes the operator's requests on.
+// A host with shards in `serve`: it embeds a ``ShardHost``, gives each shard a page and its service's front, and passes the operator's requests on.
 import Logging
 import Synchronization
 import Trireme
@@ -12,9 +12,9 @@ final class ServedHost: HostFront {
     private static let endTimeout: Duration = .seconds(20)
 
     let id: Int
-    let embedded: ShardHost
+    let service: any HostService
+    let port: ClientPort
     let site: HostSite
-    let sharding: ServedLinks
     /// Its lines are on the host's page.
     let logger: Logger
     let source: String
@@ -27,8 +27,9 @@ final class ServedHost: HostFront {
     /// - Parameters:
     ///   - present: the member's file, with the directory's hosts and shards.
     ///   - readFile: reads the cluster file again.
-    init(
-        _ member: ServedMember, _ present: Configuration, plan: HostPlan, path: String, format: Bool, joins: Bool,
+    init<Service: ServedService>(
+        _ served: Service, _ member: ServedMember, _ present: Configuration, plan: HostPlan, path: String, format: Bool,
+        joins: Bool,
         access: Access,
         user: ShardHost.User?,
         announcer: Announcer,
@@ -39,11 +40,13 @@ final class ServedHost: HostFront {
         (id, source) = (member.id, member.source)
         (self.access, self.announcer, self.readFile) = (access, announcer, readFile)
         (self.logger, baseLogger) = (listening, logger)
-        var start = HostStart(
+        let start = HostStart(
             member.configuration, member.id, path, format, joins, user, listening, nil, isDaemon: true)
-        if present.partitions == 1 { start.moves = TransactionCoding.Encoder() }
-        embedded = try ShardHost(opening: start, present, plan: plan)
-        sharding = try ServedLinks(embedded, hasUser: user != nil, access: access, logger: listening)
+        service = try served.makeHost(start, access: access) { (start) throws(TriremeError) in
+            try ShardHost(opening: start, present, plan: plan)
+        }
+        port = Service.port
+        let embedded: ShardHost = service.host
         site = HostSite(
             present, host: member.id, log: log, wording: .command,
             gate: AdminGate(access) { listening.warning("\($0)") },
@@ -52,6 +55,7 @@ final class ServedHost: HostFront {
             keepers: { [keepers = embedded.base.keepers] in keepers.report })
     }
 
+    var embedded: ShardHost { service.host }
     var supervisor: ShardSupervisor { embedded.base.supervisor }
     var shards: [ShardSupervisor.Status] { supervisor.shards }
     /// Of the shards that have not failed.
@@ -62,7 +66,7 @@ final class ServedHost: HostFront {
     // MARK: What the host tells its front
 
     func adopt(_ configuration: Configuration) throws(TriremeError) {
-        try sharding.adopt(configuration)
+        try service.adopt(configuration)
         site.adopt(configuration)
     }
 
@@ -85,7 +89,7 @@ final class ServedHost: HostFront {
 
     /// Starts the shards of the plan, and from then on follows the directory.
     func start(_ plan: HostPlan, founding: Int?) throws {
-        sharding.ports.review()
+        service.begin()
         try blocking { try await self.embedded.begin(plan, behind: self, founding: founding) }
         guard let founding, supervisor[founding] == nil else { return }
         do { _ = try reload(founding: founding) } catch {
@@ -124,15 +128,11 @@ final class ServedHost: HostFront {
 
     /// Ends all shards side by side. Returns those that are stuck.
     func end() -> [Int] {
+        service.retire()
         let stuck: [Int] = embedded.endFronts(within: Self.endTimeout)
         // A shard that is stuck may still use its event loop.
-        guard stuck.isEmpty else { return stuck }
-        sharding.ports.stop()
-        blocking { [embedded, sharding] in
-            await embedded.stop(within: .milliseconds(200))
-            await sharding.redis.stop()
-        }
-        return []
+        if stuck.isEmpty { service.stop() }
+        return stuck
     }
 }
 
@@ -142,7 +142,7 @@ extension ServedHost: OperatedHost {
     var links: HostLinks { embedded.links }
     var hosted: HostedShards { site.shards }
     var status: JSON? { .object(site.status.json) }
-    var isWithoutTransactions: Bool { sharding.isWithoutTransactions }
-    var hasRanges: Bool { true }
-    func reachAll() throws(TriremeError) -> Coordinator { try sharding.reachAll() }
+    var isWithoutTransactions: Bool { service.isWithoutTransactions }
+    var hasRanges: Bool { service.hasRanges }
+    func reachAll() throws(TriremeError) -> Coordinator { try service.reachAll() }
 }

@@ -29,7 +29,7 @@ struct ServedMember: Sendable {
         do { return try SmallFile(path: keptFile(in: directory)).read(limit: 0) != nil } catch { return true }
     }
 
-    private init(_ configuration: Configuration, id: Int, source: String) throws {
+    private init(_ configuration: Configuration, id: Int, source: String, joins: Bool) throws {
         guard let place = configuration.members.firstIndex(where: { $0.id == id }) else {
             throw TriremeError(
                 .invalidConfiguration,
@@ -38,10 +38,15 @@ struct ServedMember: Sendable {
         }
         (self.configuration, self.id, self.source) = (configuration, id, source)
         // The cluster does not record the ports of a member that was added.
-        guard configuration.founded != nil, entry.respPort == nil, entry.role != .witness,
-            let model = configuration.members.first(where: { $0.respPort != nil })
-        else { return }
-        self.configuration.members[place].respPort = model.respPort.flatMap { port(like: $0, of: model) }
+        guard let founded = configuration.founded, entry.role != .witness else { return }
+        // A founder may do without a clientPort on purpose.
+        let isNew: Bool = configuration.shards.isEmpty && (joins || id >= founded.members)
+        for path in [ClientPort.resp.path] + (isNew ? [ClientPort.native.path] : []) where entry[keyPath: path] == nil {
+            guard let model = configuration.members.first(where: { $0[keyPath: path] != nil }) else { continue }
+            self.configuration.members[place][keyPath: path] = model[keyPath: path].flatMap {
+                port(like: $0, of: model)
+            }
+        }
     }
 
     /// - Parameters:
@@ -69,7 +74,7 @@ struct ServedMember: Sendable {
         } else if id == kept {
             Self.restoreOwnSettings(of: id, in: &configuration, directory: directory)
         }
-        try self.init(configuration, id: id, source: source)
+        try self.init(configuration, id: id, source: source, joins: joins)
         keepsFile = joins && configuration.founded != nil
         guard keepsFile else { return }
         try checkAddress(bindAddress)
@@ -97,6 +102,7 @@ struct ServedMember: Sendable {
         }
         var entry = configuration.members[place]
         entry.respPort = entry.respPort ?? own.respPort
+        if configuration.shards.isEmpty { entry.clientPort = entry.clientPort ?? own.clientPort }
         entry.adminAddress = entry.adminAddress ?? own.adminAddress
         if entry.address == own.address { entry.bindAddress = entry.bindAddress ?? own.bindAddress }
         entry.site = entry.site ?? own.site
@@ -119,7 +125,7 @@ struct ServedMember: Sendable {
                 "\(id) is not a member; the members are \(configuration.memberIDs): run trireme \(configuration.shards.isEmpty ? "member" : "host") add for this machine first"
             )
         }
-        try self.init(configuration, id: id, source: source)
+        try self.init(configuration, id: id, source: source, joins: true)
         (keepsFile, isFetched) = (true, true)
         try checkAddress(bindAddress)
         takeAdminPort(of: report.flatMap { configuration.member($0.me) })
@@ -158,24 +164,38 @@ struct ServedMember: Sendable {
         }
     }
 
-    /// What `trireme serve` sets in every cluster.
-    mutating func prepare(skipsLost: Bool, profile: PlacementProfile?) {
+    /// What `serve` sets in every cluster.
+    mutating func prepare(for service: (some ServedService).Type, skipsLost: Bool, profile: PlacementProfile?) {
         withoutProfile = configuration
         configuration.adopt(profile: profile)
         if skipsLost { configuration.skipsLostCommands = true }
-        configuration.alwaysRefusesOnDivergence = true
-        // Whoever sets `level` wants a way back to release 0.9.0, which has store versions 5 to 7 only in a shard without partitions.
-        if configuration.level != nil {
-            configuration.offeredVersion = !configuration.shards.isEmpty && configuration.partitions == 1 ? 7 : 4
-        }
+        service.adapt(&configuration)
     }
 
-    mutating func apply(_ settings: OwnSettings, directory: String) throws {
+    mutating func apply<Service>(_ settings: OwnSettings, _ option: PortOption<Service>, directory: String) throws {
         let (place, written) = (place, configuration)
+        if let port = option.port { configuration.members[place][keyPath: Service.port.path] = port }
         try settings.apply(to: &configuration, at: place)
         // A fetched file is kept together with the options.
         let (named, path) = isFetched ? (configuration, Self.keptFile(in: directory)) : (written, source)
         required = try RequiredAccess(in: directory, &configuration, written: named, source: path)
+    }
+
+    /// Waits while this member's name leads to another machine. A pod that has moved finds its former address until the DNS's cache expires.
+    /// After the wait, the start fails with the reason.
+    func awaitOwnAddress(goesOn: () -> Bool) {
+        let (name, end) = (entry.localAddress, ContinuousClock.now + .seconds(60))
+        var hasTold: Bool = false
+        while HostName.isNeeded(name), .now < end, goesOn(), let found = configuration.address(of: name),
+            !Configuration.isHostAddress(found)
+        {
+            if !exchange(&hasTold, with: true) {
+                Announcer.warn(
+                    "members: \"\(name)\" leads to \(found), which this machine lacks, so it waits up to a minute for that name to change; if this "
+                        + "is not member \(id), correct --replica")
+            }
+            usleep(250_000)
+        }
     }
 
     /// The replica makes the same check later, but only this refusal names the file. That may be the one in the data directory.

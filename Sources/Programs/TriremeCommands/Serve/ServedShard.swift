@@ -1,10 +1,9 @@
-// The ports and the page of one shard in `trireme serve`. Whatever happens to it, the host's other shards go on.
+// The ports and the page of one shard in `serve`. Whatever happens to it, the host's other shards go on.
 import Logging
 import Synchronization
 import Trireme
 import TriremeAdmin
 import TriremeCore
-import TriremeExecution
 import TriremeRuntime
 import TriremeShards
 
@@ -16,6 +15,7 @@ final class ServedShard: ShardFront {
     private let host: ServedHost
     private let site: AdminSite
     private let adminAddress: HostPort?
+    private let starter: ShardStart.Starter
     private let served: ServedReplica
     private let watch: Mutex<StartWatch>
     private var id: Int { incarnation.part.shard }
@@ -24,27 +24,28 @@ final class ServedShard: ShardFront {
         _ incarnation: ShardSupervisor.Incarnation, at host: ServedHost, site: AdminSite, adminAddress: HostPort?,
         logger: Logger
     ) {
-        let (part, sharding) = (incarnation.part, host.sharding)
+        let part: HostPlan.Part = incarnation.part
         (self.incarnation, self.host, self.site, self.adminAddress) = (incarnation, host, site, adminAddress)
         (self.logger, keys) = (logger, KeyReload(logger: logger))
         watch = Mutex(StartWatch(subject: "shard \(part.shard)", host.announcer))
-        served = ServedReplica(
-            part.configuration, id: part.member, source: host.source, access: host.access, logger: logger, site: site,
-            shard: ServedReplica.Shard(
-                id: part.shard, redis: sharding.redis, ports: sharding.ports, signal: sharding.signals[part.shard]
-            ) {
-                [site = host.site] in site.shards.configurationInForce
-            })
+        let place = ReplicaPlace(
+            configuration: part.configuration, id: part.member, directory: part.directory, source: host.source,
+            access: host.access, logger: logger, site: site)
+        let made = host.service.makeShard(part.shard, at: place)
+        starter = made.start
+        served = ServedReplica(place: place, front: made.front, port: host.port) { [site = host.site] in
+            site.shards.configurationInForce
+        }
     }
 
-    func makeMachine() -> StateMachines { served.makeMachine() }
+    func start(_ shard: ShardStart) async throws(TriremeError) -> Replica { try await starter(shard) }
     func note(_ progress: StartProgress) { watch.withLock { $0.note(progress) } }
 
     func serve(_ replica: Replica, until end: @escaping @Sendable () -> ShardEnd?) throws {
         keys.attach(replica.host)
         if let adminAddress { replica.host.announce(adminAddress: adminAddress) }
-        try served.serve(replica, until: end) { address in
-            host.announcer.say("shard \(id) " + (address.map { "resp \($0)" } ?? "witness"))
+        try served.serve(replica, until: end) { words in
+            host.announcer.say("shard \(id) \(words)")
             incarnation.noteServing()
         } ends: { failure in
             if let failure { note(failure, cause: nil) }

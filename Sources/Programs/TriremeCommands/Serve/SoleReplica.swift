@@ -20,11 +20,10 @@ struct SoleReplica {
         keys.attach(replica.host)
         try served.serve(replica) {
             signals.goesOn() ? nil : .hostEnds
-        } serves: { address in
+        } serves: { words in
             // Not before clients can connect. Whoever waits for this unit may then use it.
-            let state = address.map { "serves RESP at \($0)" } ?? "is a witness"
-            Announcer.warn(announcer.manager.ready(status: "replica \(member.id) \(state)"))
-            announcer.say("replica \(member.id) pid \(getpid()) " + (address.map { "resp \($0)" } ?? "witness"))
+            Announcer.warn(announcer.manager.ready(status: "replica \(member.id) serves: \(words)"))
+            announcer.say("replica \(member.id) pid \(getpid()) \(words)")
         } ends: { _ in
             Announcer.warn(announcer.manager.stopping())
         }

@@ -9,7 +9,7 @@ import TriremeStorage
 import TriremeTerminal
 
 extension BackupSet {
-    static func isDirectory(_ path: String) -> Bool {
+    package static func isDirectory(_ path: String) -> Bool {
         var facts = stat()
         return path != "-" && stat(path, &facts) == 0 && facts.st_mode & S_IFMT == S_IFDIR
     }

@@ -61,7 +61,7 @@ struct ShardAdd: ParsableCommand {
         var file = try ClusterFile.load(config).addingShard(on: hosts)
         file.shards[file.shards.count - 1].sequencer = site.map { .site($0) }
         try file.validate()
-        if let obstacle = ServedLinks.obstacle(in: file) {
+        if let obstacle = file.obstacleToTransactions {
             throw CLIError("no range could move to the new shard, since \(obstacle)")
         }
         guard let output, !dryRun else { return Terminal.say(ClusterFileText.whole(file.withAbsolutePaths).text) }

@@ -41,13 +41,7 @@ private struct EmbeddedHost: OperatedHost {
     var isWithoutTransactions: Bool { local.start.transactions == nil }
     var hasRanges: Bool { local.start.moves != nil }
 
-    /// ◆ Any other state machine would take the steps of a transaction for its own commands.
-    func reachAll() throws(TriremeError) -> Coordinator {
-        guard let steps = local.start.transactions else {
-            throw TriremeError(.invalidArgument, "this service has no transactions")
-        }
-        return Coordinator(links.router, steps)
-    }
+    func reachAll() throws(TriremeError) -> Coordinator { try local.start.coordinator(links) }
 
     func start(shard: Int, joins: Bool) throws {
         guard local.supervisor.replicas[shard] == nil else { throw ControlError("shard \(shard) runs here already") }

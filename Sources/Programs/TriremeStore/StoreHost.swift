@@ -1,17 +1,19 @@
-// How the shards of one `trireme serve` work with all others: the ports for other hosts, transactions, and moves.
+// What the key-value service adds to a host with shards: a Redis Cluster's ports, transactions, and moves.
 import Logging
 import Synchronization
+import TriremeCommands
 import TriremeRESP
 import TriremeShards
 
-final class ServedLinks: Sendable {
+final class StoreHost: HostService {
     /// A Redis client waits so long at most for locks and for other shards.
     private static let transactionTimeout: Duration = .seconds(5)
 
-    let signals: ShardSignals
+    let host: ShardHost
+    private let signals: ShardSignals
     private let base: HostBase
-    let redis: RespClusterHost
-    let ports: RespHostPorts
+    private let redis: RespClusterHost
+    private let ports: RespHostPorts
     private let links: HostLinks
     private let coordinator: Coordinator
     private let hasUser: Bool
@@ -34,7 +36,7 @@ final class ServedLinks: Sendable {
             .init(
                 divert: { [weak redis] in redis?.divert($0, $1) },
                 isBusy: { [weak ports] in await ports?.isBusy($0) == true }))
-        links = host.links
+        (self.host, links) = (host, host.links)
         coordinator = Coordinator(links.router, .init())
         signals = ShardSignals { [weak redis] in redis?.note($1, of: $0) }
         (self.base, self.redis, self.hasUser, self.logger) = (base, redis, hasUser, logger)
@@ -56,17 +58,9 @@ final class ServedLinks: Sendable {
     private var supervisor: ShardSupervisor { base.supervisor }
     private var configuration: Configuration { links.configuration }
 
-    /// Why the hosts of this file could not finish each other's transactions; `nil` where they could.
-    static func obstacle(in file: Configuration) -> String? {
-        guard file.partitions == 1 else {
-            return "a cluster with partitions has no transactions across shards, and its ranges stay where they are"
-        }
-        return HostLinks.obstacle(in: file, at: file.members[0].id, hasUser: true)
-    }
-
     private func reviewReach(_ file: Configuration) {
         let own = HostLinks.obstacle(in: file, at: base.id, hasUser: hasUser).map { $0 + ", with --host-user" }
-        let found = Self.obstacle(in: file) ?? own
+        let found = file.obstacleToTransactions ?? own
         let isNews = obstacle.withLock { exchange(&$0, with: found) } != found
         guard let reason = found else {
             redis.reach = .transactions { [coordinator] (commands) throws(TriremeError) in
@@ -97,4 +91,21 @@ final class ServedLinks: Sendable {
         reviewReach(file)
     }
 
+    var hasRanges: Bool { true }
+    var lingering: Duration { ports.awaitsScans() ? HostAddresses.lingering : .seconds(2) }
+
+    func makeShard(_ shard: Int, at place: ReplicaPlace) -> (start: ShardStart.Starter, front: any ReplicaFront) {
+        let front = StoreFront(place, shard: .init(id: shard, redis: redis, ports: ports, signal: signals[shard]))
+        return ({ (start) throws(TriremeError) in try await start.replica(front.makeMachine()) }, front)
+    }
+    func begin() { ports.review() }
+    func review() {}
+    func retire() {}
+    func stop() {
+        ports.stop()
+        blocking { [host, redis] in
+            await host.stop(within: .milliseconds(200))
+            await redis.stop()
+        }
+    }
 }
