@@ -114,6 +114,7 @@ ends_with() { # ends_with CODE TEXT OPTION…
     [ $status = "$1" ] && grep -q "$2" ended.log || die "program: ${*:3} has ended with $status, and without \"$2\""
 }
 ends_with 1 "^jobs serve: replica 0: the program's task has failed" --work fail
+ends_with 1 'has stopped the replica' --work stop
 ends_with 78 '"level": "critical".*use process.replica' --work addAtHost --log-format json
 launch 0 stubborn.log "${SERVE[@]}" --work ignoreTheEnd
 soon clients cat stubborn.log
@@ -121,13 +122,13 @@ stop 0
 says 'has not returned within 5 s' cat stubborn.log
 say "program: one replica tells systemd, loads changed users, and is backed up and recovered"
 
-local_cluster hosts --replicas 2 --shards 2 -- --work addAtHost
-soon '^2$' "$TRIREME" call "$AT" --key own --query '"own"'
+local_cluster hosts --shards 2 -- --work addAtHost
+soon '^3$' "$TRIREME" call "$AT" --key own --query '"own"'
 says . "$TRIREME" call "$AT" --key mail "$(add mail 7 1)"
 says '"due"' timeout 60 "$TRIREME" follow "$AT" --oldest --count 1
-soon '^trireme_service_gauge{.*name="open jobs".*} [1-3]$' metrics "$PAGE"
+soon '^trireme_service_gauge{.*name="open jobs".*} [1-4]$' metrics "$PAGE"
 says . "$TRIREME" backup --data hosts/0 set
 [ "$("$JOBS" verify set | grep -c 'this program restores')" = 2 ] || die "program: verify misses a shard"
 stop 9
-[ "$(grep -c 'the task was cancelled' hosts.log)" = 2 ] || die "program: a host's stop cancels no task"
+[ "$(grep -c 'the task was cancelled' hosts.log)" = 3 ] || die "program: a host's stop cancels no task"
 say "program: hosts with shards serve, and their tasks reach all shards"

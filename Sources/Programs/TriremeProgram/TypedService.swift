@@ -58,7 +58,8 @@ struct TypedService<Program: ServiceProgram>: ServedService {
         guard let sharded = Service.self as? any ShardedService.Type else {
             preconditionFailure("a service without keys got past the check of its cluster file")
         }
-        return try sharded.makeHost(start, open: open, states: { Self.states(start.configuration) }) { [program] host in
+        let states: @Sendable () -> Any = { Self.states(start.configuration) }
+        return try sharded.makeHost(start, open: open, states: states) { [program] host in
             try await program.run(in: ServiceProcess(id: start.id, logger: start.logger, endpoint: host))
         }
     }
@@ -95,7 +96,16 @@ struct TypedFront: ReplicaFront {
         let task: ProgramTask?
 
         /// A task fails when its replica does, and the replica's reason is the better one.
-        func review() throws { if replica.host.failure == nil { try task?.check() } }
+        func review() throws {
+            let hasEnded: Bool = replica.hasEnded
+            guard replica.host.failure == nil else { return }
+            try task?.check()
+            // Otherwise the process would stay, and serve nobody.
+            guard hasEnded else { return }
+            throw TriremeError(
+                .stopped,
+                "the program's task has stopped the replica: to end the process, let the task throw, or send SIGTERM")
+        }
         func noteFailure() {}
         func retire(_ reason: ShardEnd) {
             task?.end()

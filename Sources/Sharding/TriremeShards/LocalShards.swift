@@ -103,7 +103,28 @@ final class LocalShards: Sendable {
         if let error = await run(part, intent) { throw error }
     }
 
+    /// Stops the shard's replica if it runs, and returns once the new one does.
     func restart(_ shard: Int, joins: Bool) async throws(TriremeError) {
+        let part: HostPlan.Part = try await part(of: shard, joins: joins)
+        // Without a front, the start itself stops the former replica, and waits.
+        if front != nil, supervisor[shard]?.isServing == true { await stop(shard: shard) }
+        try await start(part, joins: joins)
+        guard front != nil else { return }
+        while let status = supervisor[shard], status.isClaimed, !status.isServing, !Task.isCancelled {
+            try? await Task.sleep(for: .milliseconds(10))
+        }
+        guard let status = supervisor[shard], !status.isServing else { return }
+        throw status.failure ?? TriremeError(.stopped, "the wait for shard \(shard) has ended before its start")
+    }
+    /// Starts a shard that does not run. Behind a front it returns at once.
+    func start(_ shard: Int, joins: Bool) async throws(TriremeError) {
+        try await start(part(of: shard, joins: joins), joins: joins)
+    }
+    private func start(_ part: HostPlan.Part, joins: Bool) async throws(TriremeError) {
+        try await listAndRun(part, base.intent(for: part.shard) ?? .start(format: start.format && !joins, joins: joins))
+    }
+
+    private func part(of shard: Int, joins: Bool) async throws(TriremeError) -> HostPlan.Part {
         // This host learns of a member that was just added through the directory.
         let end = ContinuousClock.now + .seconds(joins ? 3 : 0)
         while .now < end, !Task.isCancelled, present.shard(shard).map({ $0.seat(of: start.id) == nil }) == true {
@@ -117,7 +138,7 @@ final class LocalShards: Sendable {
                     ? "shard \(shard) has no member on host \(start.id): add one at a host of that shard, and then repeat this"
                     : file.absence(ofShard: shard, at: start.id))
         }
-        try await listAndRun(part, base.intent(for: shard) ?? .start(format: start.format && !joins, joins: joins))
+        return part
     }
 
     /// Founds a shard that a configuration has added. Those that the directory has given this host start by themselves.

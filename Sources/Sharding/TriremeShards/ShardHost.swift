@@ -204,6 +204,11 @@ public final class ShardHost: Sendable {
         try await local.restart(shard, joins: joins)
     }
 
+    /// For the operator of a host with a front: starts a shard that does not run, and does not wait for it.
+    package func start(shard: Int, joins: Bool) async throws(TriremeError) {
+        try await local.start(shard, joins: joins)
+    }
+
     /// ``change(_:progress:)`` does this at all hosts. This call takes a configuration with added shards, and starts those of them that list this host. The running shards go on as they are.
     ///
     /// - Parameter founding: the operator's word that this added shard has never run, on any host.

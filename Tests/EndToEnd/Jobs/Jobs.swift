@@ -36,7 +36,7 @@ struct Jobs: TimedService, ShardedService {
 }
 
 @main struct Main: ServiceProgram {
-    enum Work: String, ExpressibleByArgument { case none, add, addAtHost, fail, ignoreTheEnd }
+    enum Work: String, ExpressibleByArgument { case none, add, addAtHost, fail, stop, ignoreTheEnd }
     struct Failure: Error {}
 
     @Option(help: "What the program's own task does.") var work: Work = .none
@@ -48,13 +48,23 @@ struct Jobs: TimedService, ShardedService {
         switch work {
         case .none: return
         case .fail: throw Failure()
+        case .stop: return try process.replica.stop()
         case .ignoreTheEnd: while true { await Task.detached { try? await Task.sleep(for: .seconds(1)) }.value }
         case .add: while (try? await process.replica.submit(command)) == nil { try await pause(with: process.replica) }
-        case .addAtHost: while (try? await process.host.submit(command)) == nil { try await pause(with: process.host) }
+        case .addAtHost:
+            if process.id == 1 { try await restartAShard(of: process.host) }
+            while (try? await process.host.submit(command)) == nil { try await pause(with: process.host) }
         }
         await MainActor.run { process.logger.notice("the task has added its job") }
         try? await Task.sleep(for: .seconds(3_600))
         process.logger.notice("the task was cancelled")
+    }
+
+    /// As in the library, the call replaces a replica that runs, and waits for the new one.
+    private func restartAShard(of host: ServiceHost<Jobs>) async throws {
+        let former: Replica? = host.raw.replicas[1]
+        try await host.raw.restart(shard: 1)
+        guard let present = host.raw.replicas[1], present !== former else { throw Failure() }
     }
 
     /// - Parameter endpoint: asking for it throws if the cluster has the other kind.

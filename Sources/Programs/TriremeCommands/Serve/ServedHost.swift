@@ -107,7 +107,7 @@ final class ServedHost: HostFront {
                     : "shard \(shard) has not closed its files yet: try again, or restart the host if its disk hangs")
         }
         try adoptFile()
-        try blocking { [embedded] in try await embedded.restart(shard: shard, joins: joins) }
+        try blocking { [embedded] in try await embedded.start(shard: shard, joins: joins) }
     }
 
     private func adoptFile(founding: Int? = nil) throws {
