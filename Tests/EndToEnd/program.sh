@@ -51,6 +51,10 @@ kill -KILL "$(sed -n 's/^replica 0 pid \([0-9]*\).*/\1/p' trial.log)"
 says . "$TRIREME" call "127.0.0.1:$((BASE_PORT + 1))" "$(add mail 9 1)"
 eventually 60 has_ended 8 && wait "${PIDS[8]}" && [ "$(grep -o '"id": [0-9]*' follow.log | xargs)" = "id: 8 id: 9" ] || die "program: follow has a gap or a duplicate"
 refuses 'cannot be written' sh -c '"$@" >/dev/full' - "$TRIREME" follow "127.0.0.1:$((BASE_PORT + 1))" --oldest
+refuses 'has no shard 1' "$TRIREME" follow "127.0.0.1:$((BASE_PORT + 1))" --after "$(field cursor <<<"$first" | sed 's/0=/1=/')"
+status=0
+timeout 30 "$TRIREME" follow "127.0.0.1:$((BASE_PORT + 1))" --oldest | head -n 1 >/dev/null || status=$?
+[ $status = 141 ] || die "program: follow has ended with $status after its reader"
 refuses 'is no cursor' "$TRIREME" follow "$AT" --after 17
 
 # The benchmark translates JSON by the cluster's schema.
@@ -61,7 +65,7 @@ says '^1$' "$TRIREME" call "127.0.0.1:$((BASE_PORT + 1))" --query '"mail"'
 echo '{"finish": {"queue": "mail"}}' >>finish.jsonl
 refuses 'line 4.*id' "${BENCH[@]}"
 stop 9
-[ "$(grep -c '^{"time": "20[^"]*Z", "level": "notice", "message": "the task was cancelled"}$' trial.log)" = 2 ] || die "program: a stop cancels no task"
+[ "$(grep -c '^{"time": "20[^"]*Z", "level": "notice", "message": "the task was cancelled", "replica": [12]}$' trial.log)" = 2 ] || die "program: a stop cancels no task"
 say "program: a local cluster serves, and shows its gauges, commands and events"
 
 # One durable replica with users.
@@ -87,6 +91,13 @@ says '^1$' "$TRIREME" call "$AT" --authority member.pem --user first --secret-fi
 soon '^2$' "$TRIREME" call "$AT" --authority member.pem --user second --secret-file second.secret "$(add mail 2)"
 kill -HUP "${PIDS[0]}"
 refuses . "$TRIREME" call "$AT" --authority member.pem --user first --secret-file first.secret --query '"mail"'
+# A certificate that is not valid yet is taken once it is, although no file changes then.
+mkdir ca && : >ca/index && echo 01 >ca/serial
+printf '[ca]\ndefault_ca=d\n[d]\ndatabase=ca/index\nserial=ca/serial\nnew_certs_dir=ca\ndefault_md=sha256\npolicy=p\ncopy_extensions=copy\n[p]\n' >ca/settings
+openssl req -new -key member.key -subj /CN=renewed -addext subjectAltName=IP:127.0.0.1 -out ca/request 2>openssl.log
+openssl ca -batch -config ca/settings -selfsign -keyfile member.key -preserveDN -in ca/request -notext -days 90 \
+    -startdate "$(date -u -d '+4 seconds' +%y%m%d%H%M%SZ)" -out member.pem 2>openssl.log
+soon '^2$' "$TRIREME" call "$AT" --authority member.pem --user second --secret-file second.secret --query '"mail"'
 ! grep -q ' info ' one.log || die "program: --log-level has no effect"
 says 'has the state' "$TRIREME" backup --data one one.backup
 stop 0

@@ -12,7 +12,7 @@ import TriremeTerminal
 struct BenchLoadOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "Load a cluster that serves, with or without shards, and start no replicas: redis://HOST:PORT[,HOST:PORT…], or trireme://… for a service's own listener. rediss:// and triremes:// use TLS.",
+            "Load a cluster that serves, and start no replicas: redis://HOST:PORT[,HOST:PORT…], also with shards, or trireme://… for a service's own listener without shards. rediss:// and triremes:// use TLS.",
             valueName: "url"))
     var target: String?
     @Option(

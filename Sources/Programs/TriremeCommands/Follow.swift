@@ -40,13 +40,23 @@ struct Follow: ParsableCommand {
             let coder = JSONCoder(try ServiceSchema.fetch(with: settings, timeout: .seconds(options.timeout)))
             let shards = try blocking { try await RemoteShards(settings.with(coder.schema)) }
             defer { blocking { await shards.close() } }
+            let known: [Int] = shards.map.shards.map(\.id) + shards.map.removed.map(\.id)
+            // The feed would begin with the first event of each shard that the cursor lacks.
+            if let other = cursor?.positions.keys.sorted().first(where: { !known.contains($0) }) {
+                throw CLIError(
+                    "the cluster has no shard \(other), which the cursor names: give a cursor from this cluster's events"
+                )
+            }
             let all: MergedFeed<[UInt8]> = shards.events(after: cursor)
             let feed: MergedFeed<[UInt8]> = oldest ? all.fromOldestKept() : cursor == nil ? all.fromNewest() : all
+            let output = BufferedOutput()
             try blocking { [count, isReadable = options.readable] in
-                var (events, printed) = (feed.makeAsyncIterator(), 0)
-                while printed != count, let event = try await events.next() {
-                    try Terminal.output(Self.line(event, events.cursor, coder, isReadable: isReadable) + "\n")
-                    printed += 1
+                try await output.flushing {
+                    var (events, printed) = (feed.makeAsyncIterator(), 0)
+                    while printed != count, let event = try await events.next() {
+                        try output.write(Self.line(event, events.cursor, coder, isReadable: isReadable) + "\n")
+                        printed += 1
+                    }
                 }
             }
         } catch {

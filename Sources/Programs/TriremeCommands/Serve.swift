@@ -79,7 +79,7 @@ package struct Serve<Service: ServedService>: ParsableCommand, Sendable {
             throw ValidationError("Unexpected argument '\(joinAddress)': an address belongs after --join")
         }
         let signals = SignalWatch()
-        ServeOutput.begin(log, isQuiet: quiet)
+        ServeOutput.begin(log, member: replica, isQuiet: quiet)
         // A replica started by `trireme cluster` does not outlive it.
         if let parent, trm_end_with_parent(parent, SIGTERM) != 0 { throw ExitCode(1) }
         var subject = replica.map { ": replica \($0)" } ?? ""

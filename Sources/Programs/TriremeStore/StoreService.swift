@@ -29,8 +29,8 @@ package struct StoreService: ServedService {
         guard !configuration.isOperable else {
             throw TriremeError(
                 .invalidConfiguration,
-                "\(source) has operable, so its cluster runs an embedded service, and not the key-value store: start that service "
-                    + "here, or take the setting out of a key-value cluster's file")
+                "\(source) has operable, so its cluster runs an embedded service, and not the key-value store: run that service's own "
+                    + "program here, or take the setting out of a key-value cluster's file")
         }
         let directories: [String] = [directory] + ShardDisks.directories(in: directory).map(\.path)
         guard directories.contains(where: { access(ServiceHistory.path(in: $0), F_OK) == 0 }) else { return }

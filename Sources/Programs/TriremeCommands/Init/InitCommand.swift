@@ -29,8 +29,10 @@ struct InitCommand: ParsableCommand {
     var output: String = defaultFolder
     @Option(help: ArgumentHelp("The first user, who may administer the cluster.", valueName: "name"))
     var user: String = "admin"
-    @Option(help: ArgumentHelp("The port for Redis clients. Further members on a host count up.", valueName: "port"))
-    var respPort: Int = 6379
+    @Option(
+        help: ArgumentHelp(
+            "The port for Redis clients (default: 6379). Further members on a host count up.", valueName: "port"))
+    var respPort: Int?
     @Option(
         help: ArgumentHelp(
             "For a ServiceProgram: the port for its clients, in place of --resp-port. It counts up too.",
@@ -39,8 +41,14 @@ struct InitCommand: ParsableCommand {
     @Option(help: ArgumentHelp("The port for operators and metrics. It counts up too.", valueName: "port"))
     var adminPort: Int = 7401
 
+    private var clients: (kind: ClientPort, port: Int) { clientPort.map { (.native, $0) } ?? (.resp, respPort ?? 6379) }
+
     func validate() throws {
         _ = try addresses.map(CertifiedHost.init)
+        guard respPort == nil || clientPort == nil else {
+            throw ValidationError(
+                "--resp-port is for the key-value store, and --client-port for your own program: give one of them")
+        }
         guard User.isName(user) else { throw ValidationError("--user cannot be used: \(UsersFile.nameRule)") }
     }
 
@@ -49,7 +57,7 @@ struct InitCommand: ParsableCommand {
             let members = try addresses.map(CertifiedHost.init)
             let hosts = CertifiedHost.merged(members)
             let file = try NewClusterFile(
-                hosts: members, clients: clientPort.map { (.native, $0) } ?? (.resp, respPort), adminPort: adminPort)
+                hosts: members, clients: clients, adminPort: adminPort)
             let (authority, root) = try CertificateAuthority.make(
                 name: "Trireme authority \(file.configuration.clusterID)", now: time(nil))
             let (keys, secret) = (KeyFile(), Array(SecretHash.generateSecret().utf8))
@@ -82,7 +90,7 @@ struct InitCommand: ParsableCommand {
         let (first, authority) = (hosts[0].address, CertifiedHost.authorityName)
         let client: String =
             clientPort.map { "trireme call \(IPAddress.join(first, $0)) --authority \(authority) --user \(user)" }
-            ?? "redis-cli -h \(first) -p \(respPort) --tls --cacert \(authority) --user \(user) --askpass"
+            ?? "redis-cli -h \(first) -p \(clients.port) --tls --cacert \(authority) --user \(user) --askpass"
         let program: String = clientPort == nil ? "trireme" : "YOUR-PROGRAM"
         let unit: String = clientPort == nil ? "" : " Name your program in the unit's ExecStart."
         return """

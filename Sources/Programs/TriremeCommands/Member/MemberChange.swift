@@ -32,7 +32,7 @@ struct MemberReplace: ParsableCommand {
                 return Terminal.say(done + start)
             }
             guard file?.isOperable != true else {
-                return Terminal.say(done + NewMachine.ofEmbedded("member \(member)", asking: change.replica.words))
+                return Terminal.say(done + NewMachine.ofEmbedded("member", member, asking: change.replica.words))
             }
             Terminal.say(
                 done + "Start the new machine, with "

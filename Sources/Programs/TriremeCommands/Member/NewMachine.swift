@@ -13,9 +13,10 @@ struct NewMachine {
     }
 
     /// `trireme serve` cannot take the place of an embedded service.
-    static func ofEmbedded(_ name: String, asking words: String) -> String {
+    static func ofEmbedded(_ noun: String, _ id: Int, asking words: String) -> String {
         "Write the cluster file here:\n\n    trireme member file \(words) >cluster.json\n\nCopy it to the new machine. Start your service there as "
-            + "\(name), with an empty directory and its option to join: serve --join in a ServiceProgram, joins in Swift, TRIREME_JOIN in C, join in C++ and Rust."
+            + "\(noun) \(id), with an empty directory. A ServiceProgram takes:\n\n    YOUR-PROGRAM serve --config cluster.json --replica \(id) --data DIR --join\n\n"
+            + "An embedded replica has its own option to join: joins in Swift, TRIREME_JOIN in C, join in C++ and Rust."
     }
 
     /// Why no admin address would give the new machine the cluster file.
@@ -31,7 +32,7 @@ struct NewMachine {
         let copies = [file.keyFile, file.usersFile, file.tls?.authority, file.tls?.clientAuthority].compactMap(\.self)
         var text = copies.isEmpty ? "" : "Copy \(copies.joined(separator: ", ")) to the new machine. "
         if let tls = file.tls { text += "Give it its own \(tls.certificate) and \(tls.privateKey). " }
-        guard !file.isOperable else { return text + Self.ofEmbedded("\(noun) \(id)", asking: words) }
+        guard !file.isOperable else { return text + Self.ofEmbedded(noun, id, asking: words) }
         let members = file.members.filter { $0.id == asked } + file.members.filter { $0.id != id }
         guard obstacle == nil, let admin = members.lazy.compactMap(\.reachableAdminAddress).first else {
             let obstacle: String = obstacle ?? "No \(noun) has an adminAddress that the new machine reaches"

@@ -132,9 +132,9 @@ package struct RecoverCommand<Service: ServedService>: ParsableCommand {
 
             A new cluster needs all shards. Stop the clients, and collect one file for each shard in a new directory:
 
-                mkdir set && mv \(Self.quoted(file)) \(BackupSet.file(ofShard: shard, in: "set"))
+                mkdir set && mv \(file.shellWord) \(BackupSet.file(ofShard: shard, in: "set"))
                 trireme backup set/shard-N --shard N --data DIR    # for every other shard, on one of its hosts
-                trireme backup collect set --config \(Self.quoted(config)) --accept-skew
+                trireme backup collect set --config \(config.shellWord) --accept-skew
 
             Then run trireme restore with that directory for every host of the new cluster.
             """)
@@ -144,7 +144,7 @@ package struct RecoverCommand<Service: ServedService>: ParsableCommand {
     private func tellCommands(_ old: Configuration, _ config: String, _ file: String, clusterID: String)
         throws
     {
-        func directory(_ id: Int) -> String { Self.quoted("\(parent)new-\(id)") }
+        func directory(_ id: Int) -> String { "\(parent)new-\(id)".shellWord }
         Terminal.say(
             "\nTo begin a new cluster with it, write its file. This is the old one with another clusterID; change the members as you need, since it may list some that have left:\n"
         )
@@ -154,7 +154,7 @@ package struct RecoverCommand<Service: ServedService>: ParsableCommand {
         // The new file may be in another folder than the old one.
         let configuration: Configuration = (required.founded == nil ? required : Self.founding(like: required))
             .withAbsolutePaths
-        Terminal.say("    printf '%s\\n' \(Self.quoted(ClusterFileText.whole(configuration).line)) >new.json")
+        Terminal.say("    printf '%s\\n' \(ClusterFileText.whole(configuration).line.shellWord) >new.json")
         if old.members.contains(where: { $0.role != .voter }) {
             Terminal.say(
                 "\nOnly voters found a cluster, so this file makes each learner a voter and leaves out each witness. "
@@ -169,7 +169,7 @@ package struct RecoverCommand<Service: ServedService>: ParsableCommand {
         Terminal.say("\nCopy both files to the members' hosts, and make every member before any of them starts:\n")
         for member in configuration.members {
             Terminal.say(
-                "    trireme restore \(Self.quoted(file)) --config new.json --replica \(member.id) --data \(directory(member.id))"
+                "    trireme restore \(file.shellWord) --config new.json --replica \(member.id) --data \(directory(member.id))"
             )
         }
         Terminal.say("\nThen start all of them:\n")
@@ -199,18 +199,5 @@ package struct RecoverCommand<Service: ServedService>: ParsableCommand {
         // These may have been meant for members that have left.
         if (try? founding.validate()) == nil { (founding.announcedMembers, founding.sequencer) = (0, .anywhere) }
         return founding
-    }
-    /// One word for a shell.
-    private static func quoted(_ path: String) -> String {
-        let plain = path.utf8.allSatisfy {
-            switch $0 {
-            case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
-                UInt8(ascii: "0")...UInt8(ascii: "9"):
-                true
-            default: "/._-+:,@%".utf8.contains($0)
-            }
-        }
-        guard !plain || path.isEmpty else { return path }
-        return "'" + path.split(separator: "'", omittingEmptySubsequences: false).joined(separator: "'\\''") + "'"
     }
 }

@@ -52,6 +52,15 @@ struct RemoteCredentials: ParsableArguments {
 
     var isEmpty: Bool { [user, secretFile, authority, certificate, privateKey].allSatisfy { $0 == nil } }
 
+    /// The same options again, each after a space. None of them is a secret.
+    var words: String {
+        let all: KeyValuePairs<String, String?> = [
+            "user": user, "secret-file": secretFile, "authority": authority, "certificate": certificate,
+            "private-key": privateKey,
+        ]
+        return all.compactMap { name, value in value.map { " --\(name) \($0.shellWord)" } }.joined()
+    }
+
     func check() throws {
         // Neither message quotes the value, since it may hold a secret.
         if let user, !User.isName(user) {

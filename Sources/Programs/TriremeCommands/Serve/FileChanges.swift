@@ -28,6 +28,9 @@ package struct FileChanges {
         return paths.indices.filter { before[$0] != found[$0] }.map { paths[$0] }
     }
 
+    /// Whether the files are as they were last reported, so that no writer is at work.
+    package var isSettled: Bool { paths.map(Self.stamp) == reported }
+
     /// The caller is about to read all files anyway.
     package mutating func skip() {
         reported = paths.map(Self.stamp)

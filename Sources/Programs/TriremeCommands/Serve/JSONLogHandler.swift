@@ -5,6 +5,8 @@ import Trireme
 import TriremeTerminal
 
 struct JSONLogHandler: LogHandler {
+    /// What `--replica` says, which tells the processes of a local cluster apart.
+    let member: Int?
     var logLevel: Logger.Level = .info
     var metadata: Logger.Metadata = [:]
 
@@ -19,6 +21,7 @@ struct JSONLogHandler: LogHandler {
             .init(name: "level", value: .string(event.level.rawValue)),
             .init(name: "message", value: .string("\(event.message)")),
         ]
+        if let member { fields.append(.init(name: "replica", value: .integer(member))) }
         // In an object of their own, so that no key takes the place of those above.
         let details = metadata.merging(event.metadata ?? [:]) { $1 }.sorted { $0.key < $1.key }
         if !details.isEmpty {

@@ -19,20 +19,19 @@ final class KeyReload: Sendable {
             state.host = host
             return state.due.take()
         }
-        if let due { _ = reload(because: due) }
+        if let due, let refusal = reload(because: due) { logger.error("\(due): \(refusal)") }
     }
 
-    /// Returns false if the replica has refused the file.
-    func reload(because cause: String) -> Bool {
+    /// Returns why the replica has refused the file, if it has.
+    func reload(because cause: String) -> String? {
         let host = state.withLock { state in
             let host = state.host
             state.due = host == nil ? cause : nil
             return host
         }
         do { try host?.reloadKeys() } catch {
-            logger.error("\(cause): \(error.message); the secrets that were read before stay in use")
-            return false
+            return "\(error.message); the secrets that were read before stay in use"
         }
-        return true
+        return nil
     }
 }

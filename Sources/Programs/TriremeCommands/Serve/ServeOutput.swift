@@ -7,7 +7,7 @@ import TriremeTerminal
 
 final class ServeOutput: Sendable {
     private static let chosen: Mutex<ServeOutput?> = Mutex(nil)
-    /// That of the process. Without a call of ``begin(_:isQuiet:)`` it writes text.
+    /// That of the process. Without a call of ``begin(_:member:isQuiet:)`` it writes text.
     static var shared: ServeOutput {
         chosen.withLock { chosen in
             let output: ServeOutput = chosen ?? ServeOutput(format: .text, level: .info)
@@ -16,9 +16,9 @@ final class ServeOutput: Sendable {
         }
     }
     /// - Parameter isQuiet: leaves out what is only information. The lines about remote changes are notices.
-    static func begin(_ options: LogOptions, isQuiet: Bool) {
+    static func begin(_ options: LogOptions, member: Int?, isQuiet: Bool) {
         let level: Logger.Level = options.logLevel?.logged ?? (isQuiet ? .notice : .info)
-        chosen.withLock { $0 = ServeOutput(format: options.logFormat, level: level) }
+        chosen.withLock { $0 = ServeOutput(format: options.logFormat, level: level, member: member) }
     }
 
     private let format: LogOptions.Format
@@ -26,9 +26,10 @@ final class ServeOutput: Sendable {
     /// `nil` where no thread can be started. The replica then fails to start, and says so.
     private let log: ReplicaLog?
 
-    private init(format: LogOptions.Format, level: Logger.Level) {
+    private init(format: LogOptions.Format, level: Logger.Level, member: Int? = nil) {
         var logger: Logger =
-            format == .json ? Logger(label: "trireme") { _ in JSONLogHandler() } : Logger(label: "trireme")
+            format == .json
+            ? Logger(label: "trireme") { _ in JSONLogHandler(member: member) } : Logger(label: "trireme")
         logger.logLevel = level
         (self.format, direct, log) = (format, logger, try? ReplicaLog(logger, threadPrefix: "serve"))
     }

@@ -6,6 +6,9 @@ import TriremeAccess
 import TriremeTerminal
 
 final class ServeSignals {
+    /// A refused file may become right as it is: a certificate begins to be valid, or the other members get the same key.
+    private static let retryInterval: Duration = .seconds(5)
+
     private let signals: SignalWatch
     private var changes: FileChanges
     private let access: Access
@@ -14,6 +17,8 @@ final class ServeSignals {
     private let hasKeys: Bool
     private let keys: () -> [KeyReload]
     private let onReload: () -> Void
+    /// Set while a file is refused.
+    private var retryAt: ContinuousClock.Instant?
 
     /// - Parameters:
     ///   - isManaged: a service manager has started the process. Its "reload" must never end a replica.
@@ -32,20 +37,30 @@ final class ServeSignals {
     func goesOn() -> Bool {
         guard case .end(let signal) = signals.wait(milliseconds: 0) else {
             let changed: [String] = changes.take()
-            if !changed.isEmpty { reload(because: "a change of \(changed.joined(separator: " and ").printable)") }
+            if !changed.isEmpty {
+                reload(because: "a change of \(changed.joined(separator: " and ").printable)")
+            } else if let retryAt, .now >= retryAt, changes.isSettled {
+                reload(because: "another try", tellsRefusals: false)
+            }
             return true
         }
-        guard signal == SIGHUP, reloads else { return false }
+        guard signal == SIGHUP, reloads else {
+            logger.info("signal \(signal) has come, so this process stops")
+            return false
+        }
         changes.skip()
         reload(because: "SIGHUP")
         return true
     }
 
-    private func reload(because cause: String) {
-        let keysAreRead: Bool = !hasKeys || !keys().map { $0.reload(because: cause) }.contains(false)
-        let errors = access.reload()
+    private func reload(because cause: String, tellsRefusals: Bool = true) {
+        // Several shards refuse one key file in the same words.
+        var refusals: [String] = hasKeys ? Set(keys().compactMap { $0.reload(because: cause) }).sorted() : []
+        refusals += access.reload().map { "\($0.message); what was read before stays in use" }
         onReload()
-        for error in errors { logger.error("\(cause): \(error.message); what was read before stays in use") }
+        retryAt = refusals.isEmpty ? nil : .now + Self.retryInterval
+        guard refusals.isEmpty || tellsRefusals else { return }
+        for refusal in refusals { logger.error("\(cause): \(refusal)") }
         for warning in access.warnings { logger.warning("\(warning)") }
         let inUse = access.summary
         guard !inUse.isEmpty else {
@@ -54,7 +69,7 @@ final class ServeSignals {
             }
             return
         }
-        let outcome = keysAreRead && errors.isEmpty ? "the files were read again" : "not all files could be read again"
+        let outcome = refusals.isEmpty ? "the files were read again" : "not all files could be read again"
         logger.info("\(cause): \(outcome); in use: \(inUse.joined(separator: " and "))")
     }
 }

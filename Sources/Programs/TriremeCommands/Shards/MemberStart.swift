@@ -54,7 +54,7 @@ extension RunningReplica {
         guard !file.isOperable else {
             return "Member \(member) of shard \(shard.id) is host \(host). If that runs already, run there:\n\n"
                 + "    trireme member start --shard \(shard.id) --data DIR --join\n\nOtherwise, start it. "
-                + NewMachine.ofEmbedded("host \(host)", asking: words)
+                + NewMachine.ofEmbedded("host", host, asking: words)
         }
         return """
             Member \(member) of shard \(shard.id) is host \(host). Write the cluster file, and check that host's ports and disks in it:

@@ -39,9 +39,7 @@ package struct SetRestore {
         try set.verify(in: directory, key: key, pool: pool)
         try SetProof(set, in: directory, key: key).check(accepting: loss)
         if let warning = set.skewWarning { Terminal.complain("trireme restore: \(warning)") }
-        guard mkdir(data, 0o700) == 0 || errno == EEXIST else {
-            throw CLIError("\(data) cannot be made (\(String(cString: strerror(errno))))")
-        }
+        try DirectoryEntries.makeDirectories(data)
         // A host that has run may have votes in that file.
         if let registers = try set.readRegisters(in: directory, key: key),
             try DirectoryFile(in: data, of: configuration.clusterID).read()?.directory == nil,
