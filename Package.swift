@@ -261,6 +261,7 @@ let examples = layer(
     "Examples", executable("site", "TriremeProgram", path: "Sites/Sources/site"),
     executable(
         "ledger-bench", "Trireme", "TriremeClient", "TriremeServer", logging, path: "Transfers/Sources/ledger-bench"),
+    executable("ledger", "TriremeProgram", path: "Ledger/Sources/ledger"),
     executable("leader", "TriremeProgram", path: "Leader/Sources/leader"),
     executable("consortium", "TriremeByzantine", path: "Consortium/Sources/consortium"))
 

@@ -52,8 +52,8 @@ chmod 644 "$WORK/cluster.key"
 kill -HUP "${PIDS[2]}"
 expect 2 "this replica has refused its key file"
 chmod 600 "$WORK/cluster.key"
+# This change needs no signal.
 "$TRIREME" keygen "$WORK/cluster.key" --add >/dev/null
-kill -HUP "${PIDS[@]}"
 expect 2 "every member encrypts with secret 2, holds secrets 1 to 2"
 ! shows 2 "has refused its key file" || die "encryption: a key file that was taken still counts as refused"
 "$TRIREME" keygen "$WORK/cluster.key" --remove 1 >/dev/null

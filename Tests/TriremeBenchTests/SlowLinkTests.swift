@@ -18,6 +18,7 @@ import TriremeBench
     @Test func equalLinksAndOneSlowPathNameNoHost() {
         #expect(find(among: 3) { 1e8 - Double($0.to) * 2e7 } == nil)
         #expect(find(among: 3) { $0 == .init(from: 0, to: 1) ? 2.5e6 : 1e8 } == nil)
+        #expect(find(among: 5) { [1, 2].contains($0.from) || [1, 2].contains($0.to) ? 2.5e6 : 1e8 } == nil)
         #expect(find(among: 2) { _ in 2.5e6 } == nil)
     }
 }

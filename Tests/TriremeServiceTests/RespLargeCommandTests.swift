@@ -65,6 +65,15 @@ import TriremeRuntime
         #expect(input.capacity < 128 << 10 && String(buffer: input) == "*3\r\n")
     }
 
+    @Test func aRestThatIsNotCountedKeepsNoLargeStorage() {
+        var large = RespLargeInput(bytesMaximum: 64 << 20, freeBytes: 128 << 10)
+        var input = ByteBuffer(repeating: 120, count: 130 << 10)
+        input.reserveCapacity(2 << 20)
+        input.moveReaderIndex(forwardBy: 60 << 10)
+        large.shrink(&input)
+        #expect(input.capacity <= 128 << 10 && input.readableBytes == 70 << 10)
+    }
+
     @Test func otherClientsLargeInputIsBounded() throws {
         var configuration = RespConfiguration()
         configuration.largeInputBytesMaximum = 150_000

@@ -38,10 +38,12 @@ package struct RespLargeInput {
         if input.capacity > freeBytes, input.capacity <= Self.spareBytesMaximum { spare = input }
     }
 
-    /// Takes the storage of an input that is mostly read. A connection that stalls now would otherwise keep it, uncounted.
+    /// Takes the storage of an input that is mostly read, or too short to be counted. A connection that stalls now would otherwise keep it, uncounted.
     @inline(__always)
     package mutating func shrink(_ input: inout ByteBuffer) {
-        guard input.capacity > 2 * freeBytes, input.readerIndex > input.readableBytes else { return }
+        guard input.capacity > 2 * freeBytes, input.readerIndex > 0,
+            input.readerIndex > input.readableBytes || input.readableBytes <= freeBytes
+        else { return }
         let rest = ByteBuffer(bytes: input.readableBytesView)
         recycle(exchange(&input, with: rest))
     }

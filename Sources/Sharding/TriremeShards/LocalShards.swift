@@ -80,8 +80,14 @@ final class LocalShards: Sendable {
     /// Returns once the shard's replica has closed its files.
     func stop(shard: Int) async {
         guard let front else { return await supervisor.replicas[shard]?.stop(within: .seconds(2)) ?? () }
-        state.withLock { _ = $0.dismissed.insert(shard) }
-        while supervisor[shard]?.isClaimed == true { try? await Task.sleep(for: .milliseconds(20)) }
+        // In a task of its own, since a cancelled one would not sleep.
+        await Task {
+            while supervisor[shard]?.isClaimed == true {
+                // In each pass: another caller may have ended its own wait, and started the shard again.
+                state.withLock { _ = $0.dismissed.insert(shard) }
+                try? await Task.sleep(for: .milliseconds(20))
+            }
+        }.value
         state.withLock { _ = $0.dismissed.remove(shard) }
         front.drop(shard: shard)
     }
@@ -105,22 +111,24 @@ final class LocalShards: Sendable {
 
     /// Stops the shard's replica if it runs, and returns once the new one does.
     func restart(_ shard: Int, joins: Bool) async throws(TriremeError) {
-        let part: HostPlan.Part = try await part(of: shard, joins: joins)
         // Without a front, the start itself stops the former replica, and waits.
-        if front != nil, supervisor[shard]?.isServing == true { await stop(shard: shard) }
-        try await start(part, joins: joins)
-        guard front != nil else { return }
+        guard front != nil else { return try await start(shard, joins: joins) }
+        let ended = TriremeError(
+            .stopped, "shard \(shard) was not restarted: the call was cancelled, or the shard leaves this host")
+        _ = try await part(of: shard, joins: joins)
+        // One that has failed keeps its claim for a moment.
+        if supervisor[shard]?.isStarting == false { await stop(shard: shard) }
+        guard !Task.isCancelled, supervisor[shard]?.isLeaving != true else { throw ended }
+        // With a new plan, since the directory may have taken the shard away meanwhile.
+        try await start(shard, joins: joins)
         while let status = supervisor[shard], status.isClaimed, !status.isServing, !Task.isCancelled {
             try? await Task.sleep(for: .milliseconds(10))
         }
-        guard let status = supervisor[shard], !status.isServing else { return }
-        throw status.failure ?? TriremeError(.stopped, "the wait for shard \(shard) has ended before its start")
+        guard supervisor[shard]?.isServing == true else { throw supervisor[shard]?.failure ?? ended }
     }
     /// Starts a shard that does not run. Behind a front it returns at once.
     func start(_ shard: Int, joins: Bool) async throws(TriremeError) {
-        try await start(part(of: shard, joins: joins), joins: joins)
-    }
-    private func start(_ part: HostPlan.Part, joins: Bool) async throws(TriremeError) {
+        let part: HostPlan.Part = try await part(of: shard, joins: joins)
         try await listAndRun(part, base.intent(for: part.shard) ?? .start(format: start.format && !joins, joins: joins))
     }
 

@@ -1,15 +1,18 @@
-// The ledger as a program: try `swift run ledger cluster --data /var/tmp/ledger -- --warns`.
+// The ledger as a program: try `swift run ledger cluster --data /var/tmp/ledger -- --watch 7`.
 import TriremeProgram
 
 @main struct Main: ServiceProgram {
-    @Flag(help: "Log each account that is overdrawn.") var warns: Bool = false
+    @Option(help: "An account whose balance is logged once a second.") var watch: Int?
 
     static func make() -> Ledger { Ledger() }
 
     func run(in process: ServiceProcess<Ledger>) async throws {
-        guard warns else { return }
-        for try await event in try process.replica.events(after: nil).starting(at: .newest) {
-            process.logger.warning("\(event.value)")
+        guard let watch else { return }
+        let replica = try process.replica
+        while true {
+            // A query fails while the cluster has no quorum, and that should not end the process.
+            if let balance = try? await replica.query(watch) { process.logger.notice("account \(watch): \(balance)") }
+            try await Task.sleep(for: .seconds(1))
         }
     }
 }

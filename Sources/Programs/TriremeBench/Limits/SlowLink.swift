@@ -18,12 +18,12 @@ package struct SlowLink: Sendable, Equatable {
     private let outBytesPerSecond: Double
     private let bestBytesPerSecond: Double
 
-    /// Each host sends to two others and receives from two, so one slow link hides no other host's.
+    /// Each host sends to two others and receives from two, so one slow link hides no other host's. Two may, and then none is named.
     package static func pairs(among hosts: Int) -> [Pair] {
         hosts < 3 ? [] : (0..<hosts).flatMap { from in [1, 2].map { Pair(from: from, to: (from + $0) % hosts) } }
     }
 
-    /// `nil` where no host's link stands out.
+    /// `nil` where not exactly one host's link stands out.
     ///
     /// - Parameter rates: bytes a second.
     package init?(_ rates: [Pair: Double]) {
@@ -32,9 +32,8 @@ package struct SlowLink: Sendable, Equatable {
             (host: host, into: best { $0.to == host }, out: best { $0.from == host })
         }
         bestBytesPerSecond = best { _ in true }
-        guard let slowest = links.min(by: { min($0.into, $0.out) < min($1.into, $1.out) }),
-            min(slowest.into, slowest.out) * Self.factor < bestBytesPerSecond
-        else { return nil }
+        let slow = links.filter { [best = bestBytesPerSecond] in min($0.into, $0.out) * Self.factor < best }
+        guard slow.count == 1, let slowest = slow.first else { return nil }
         (host, inBytesPerSecond, outBytesPerSecond) = slowest
     }
 

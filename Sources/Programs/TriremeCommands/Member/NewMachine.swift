@@ -42,7 +42,7 @@ struct NewMachine {
         }
         var login = ""
         if let tls = file.tls {
-            if let authority = tls.authority { login += " --authority \(authority)" }
+            if let authority = tls.authority { login += " --authority \(authority.shellWord)" }
             if tls.clientAuthority != nil { login += " --certificate FILE --private-key FILE" }
             if file.usersFile != nil { login += " --user \(user ?? "NAME")" }
         }

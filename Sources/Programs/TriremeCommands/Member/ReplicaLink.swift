@@ -40,7 +40,9 @@ struct RunningReplica: ParsableArguments {
     static func awaitSettling() { usleep(UInt32(ReplicaHost.settlingMilliseconds) * 1_000) }
 
     /// The options that name the replica's process again.
-    var words: String { data.map { "--data \($0)" } ?? "--at \(remote.at ?? "")" + remote.credentials.words }
+    var words: String {
+        data.map { "--data \($0.shellWord)" } ?? "--at \((remote.at ?? "").shellWord)" + remote.credentials.words
+    }
 }
 
 struct LocalReplica: ReplicaLink {

@@ -1,24 +1,34 @@
 // Standard output for a command that prints many lines, and may then wait for long.
 import Glibc
 import Synchronization
+import Trireme
 import TriremeTerminal
 
 final class BufferedOutput: Sendable {
-    private static let bytesMaximum: Int = 65_536
+    /// A pipe takes so much in one piece, so a signal leaves no half line there.
+    private static let bytesMaximum: Int = 4_096
     /// No line waits for longer.
     private static let interval: Duration = .milliseconds(20)
 
-    private let text: Mutex<String> = Mutex("")
+    private struct State {
+        var text: String = ""
+        /// Nothing is written after it, so the output has no gap.
+        var failure: TriremeError?
 
-    func write(_ lines: String) throws {
-        let isFull: Bool = text.withLock {
-            $0 += lines
-            return $0.utf8.count >= Self.bytesMaximum
+        mutating func flush() throws(TriremeError) {
+            do { if failure == nil { try Terminal.output(exchange(&text, with: "")) } } catch { failure = error }
+            if let failure { throw failure }
         }
-        if isFull { try flush() }
     }
-    /// It writes under the lock, so the lines keep their order.
-    private func flush() throws { try text.withLock { try Terminal.output(exchange(&$0, with: "")) } }
+    private let state: Mutex<State> = Mutex(State())
+
+    func write(_ line: String) throws {
+        try state.withLock { state in
+            if state.text.utf8.count + line.utf8.count > Self.bytesMaximum { try state.flush() }
+            state.text += line
+        }
+    }
+    private func flush() throws { try state.withLock { try $0.flush() } }
 
     /// Runs `body`, and writes its lines meanwhile. Once the pipe has no reader, the process ends as it would at its next write.
     func flushing(_ body: @escaping @Sendable () async throws -> Void) async throws {

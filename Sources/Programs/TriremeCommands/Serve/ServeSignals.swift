@@ -6,7 +6,7 @@ import TriremeAccess
 import TriremeTerminal
 
 final class ServeSignals {
-    /// A refused file may become right as it is: a certificate begins to be valid, or the other members get the same key.
+    /// A refused certificate may begin to be valid. ◆ A refused key file is not tried again: a replica that hears no majority takes any.
     private static let retryInterval: Duration = .seconds(5)
 
     private let signals: SignalWatch
@@ -15,9 +15,10 @@ final class ServeSignals {
     private let logger: Logger
     private let reloads: Bool
     private let hasKeys: Bool
+    private let keyFile: String?
     private let keys: () -> [KeyReload]
     private let onReload: () -> Void
-    /// Set while a file is refused.
+    /// Set while the users or the certificates are refused.
     private var retryAt: ContinuousClock.Instant?
 
     /// - Parameters:
@@ -29,7 +30,7 @@ final class ServeSignals {
     ) {
         (self.signals, self.changes, self.access, self.logger) = (signals, changes, access, logger)
         (self.keys, self.onReload) = (keys, onReload)
-        hasKeys = configuration.encryptionInUse != .off
+        (hasKeys, keyFile) = (configuration.encryptionInUse != .off, configuration.keyFile)
         reloads = isManaged || !configuration.secretFiles.isEmpty
     }
 
@@ -38,9 +39,11 @@ final class ServeSignals {
         guard case .end(let signal) = signals.wait(milliseconds: 0) else {
             let changed: [String] = changes.take()
             if !changed.isEmpty {
-                reload(because: "a change of \(changed.joined(separator: " and ").printable)")
+                reload(
+                    because: "a change of \(changed.joined(separator: " and ").printable)",
+                    withKeys: changed.contains { $0 == keyFile })
             } else if let retryAt, .now >= retryAt, changes.isSettled {
-                reload(because: "another try", tellsRefusals: false)
+                reload(because: "another try", withKeys: false, tellsRefusals: false)
             }
             return true
         }
@@ -49,16 +52,18 @@ final class ServeSignals {
             return false
         }
         changes.skip()
-        reload(because: "SIGHUP")
+        reload(because: "SIGHUP", withKeys: true)
         return true
     }
 
-    private func reload(because cause: String, tellsRefusals: Bool = true) {
+    private func reload(because cause: String, withKeys: Bool, tellsRefusals: Bool = true) {
         // Several shards refuse one key file in the same words.
-        var refusals: [String] = hasKeys ? Set(keys().compactMap { $0.reload(because: cause) }).sorted() : []
-        refusals += access.reload().map { "\($0.message); what was read before stays in use" }
+        var refusals: [String] =
+            hasKeys && withKeys ? Set(keys().compactMap { $0.reload(because: cause) }).sorted() : []
+        let errors: [TriremeError] = access.reload()
+        refusals += errors.map { "\($0.message); what was read before stays in use" }
         onReload()
-        retryAt = refusals.isEmpty ? nil : .now + Self.retryInterval
+        retryAt = errors.isEmpty ? nil : .now + Self.retryInterval
         guard refusals.isEmpty || tellsRefusals else { return }
         for refusal in refusals { logger.error("\(cause): \(refusal)") }
         for warning in access.warnings { logger.warning("\(warning)") }

@@ -186,10 +186,11 @@ struct ServedMember: Sendable {
     func awaitOwnAddress(goesOn: () -> Bool) {
         let (name, end) = (entry.localAddress, ContinuousClock.now + .seconds(60))
         var hasTold: Bool = false
-        while HostName.isNeeded(name), .now < end, goesOn(), let found = configuration.address(of: name),
-            !Configuration.isHostAddress(found)
-        {
-            if !exchange(&hasTold, with: true) {
+        while HostName.isNeeded(name), .now < end, goesOn() {
+            // The stale record may be gone for a moment before the new one comes.
+            let found: IPAddress? = configuration.address(of: name)
+            if found.map(Configuration.isHostAddress) ?? !hasTold { return }
+            if let found, !exchange(&hasTold, with: true) {
                 Announcer.warn(
                     "members: \"\(name)\" leads to \(found), which this machine lacks, so it waits up to a minute for that name to change; if this "
                         + "is not member \(id), correct --replica")
