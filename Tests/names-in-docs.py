@@ -24,7 +24,7 @@ from typing import Any, Iterator
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 # Names of Swift and its library, of systemd, of Python, and of Linux and its programs, which this tree does not declare.
 FOREIGN = set("""
-    Bool Dictionary Double Hasher Sendable Set String hashValue public
+    ExecStart critical Bool Dictionary Double Hasher Sendable Set String hashValue public
     Array Character ClosedRange ContiguousArray Date Duration Float InlineArray Int Int8 Never Optional Range Substring UInt UInt128 UInt32 UInt64 Void indirect nil
     CPUAffinity LimitNOFILE
     TreeDictionary assert
