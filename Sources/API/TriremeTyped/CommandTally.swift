@@ -3,17 +3,17 @@ import TriremeRequests
 import TriremeSchema
 import TriremeWire
 
-/// A command costs one multiplication and one decrement. The clock is read about every 50 µs of a case's work, so a slow command is
-/// always timed, and a quick one stands for those before it.
+/// A command costs one multiplication and one decrement. The tally times one command in about 50 µs of a case's work, and
+/// assumes that the commands since the last sample took as long.
 @usableFromInline package final class CommandTally {
     @usableFromInline package struct Row {
-        /// Commands until the next one that is timed, which is the last of them.
+        /// Counts down to the next sample.
         @usableFromInline var left: UInt32 = 1
-        /// How many commands that one stands for.
+        /// How many commands that sample stands for.
         var gap: UInt32 = 1
-        /// Of the gaps that are over.
+        /// Commands that have begun, up to the last sample.
         var begun: UInt64 = 0
-        /// Of those that have begun: a locked key or the service has turned them away.
+        /// Commands that began, and that a locked key or the service then refused.
         var turnedAway: UInt64 = 0
         var refused: UInt64 = 0
         var nanoseconds: UInt64 = 0

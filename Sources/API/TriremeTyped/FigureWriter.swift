@@ -4,7 +4,7 @@ import TriremeRequests
 import TriremeSchema
 
 struct FigureWriter {
-    /// The service's own gauges may take one part in so many of the time.
+    /// The next call of `publish` waits so many times as long as the last one took.
     private static let timeShare: UInt64 = 100
 
     let board: ServiceFigures.Board = ServiceFigures.Board()

@@ -2,7 +2,7 @@
 
 /// Takes the gauges of ``ReplicatedService/publish(to:)``. They appear in the metrics as `trireme_service_gauge`, and on the live page.
 public struct ServiceGauges: Sendable {
-    /// Each name is a series of its own in a collector, which a name for each key of the state would flood.
+    /// A collector keeps one series for each name, so a gauge for each key of the state would flood it.
     package static let countMaximum: Int = 256
     package static let nameBytesMaximum: Int = 128
 

@@ -184,7 +184,7 @@ public struct EnvelopeCounts: Sendable, Equatable {
     public static func warning(sessions: UInt64, of maximum: UInt64) -> String? {
         guard maximum > 0, sessions * 10 >= maximum * 9 else { return nil }
         return
-            "sessions: \(sessions) of \(maximum) are open, and a client that needs one more is refused: let clients close their "
+            "sessions: \(sessions) of \(maximum) are open, and at that limit a new one is refused: let clients close their "
             + "sessions, or raise sessions.maximum at every member"
     }
 }

@@ -1,4 +1,5 @@
-// Where a typed replica's clients and listeners find the schema in force, and its metrics the service's figures. The reactor writes it, and any thread reads it.
+// Where a typed replica's clients and listeners find the schema in force. The reactor writes it, and any thread reads it.
+// The metrics read the service's figures here too.
 import Synchronization
 import TriremeSchema
 
