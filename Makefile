@@ -113,7 +113,7 @@ race-test: race-build
 	$(if $(FILTER),,$(UNDER_THREAD) --filter '$(APART)')
 # In parts, since a test's time limit also runs while it waits for its turn. Behind tests that compute, it waits again at each await.
 MODELS := ^Trireme(Core|Explorer|Simulator)Tests\.
-# The address sanitizer skips the sweeps: they repeat shorter tests with more seeds, and it slows them down many times.
+# The address sanitizer skips the sweeps: they are long already, and it slows them down many times.
 SWEEPS = $(shell cd Tests/Runner && python3 -B -c 'import stages; print(stages.SWEEPS)')
 UNDER_ADDRESS = $(FEW_AT_ONCE) ASAN_OPTIONS=allocator_may_return_null=1:detect_leaks=0:suppressions=Tests/address-sanitizer.txt TRIREME_CORE_SEEDS=50 \
   .build_address/release/triremePackageTests.xctest --testing-library swift-testing $(if $(FILTER),,--skip 'everyAllocationIsCounted|everySite|StateTests|ExplorerTests|$(SWEEPS)|seedsThatOnceFailed')

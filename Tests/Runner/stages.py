@@ -11,8 +11,13 @@ ENGINE_PARTS = r"^Trireme(Runtime|Storage|Transport)Tests\."
 HOSTS = "TriremeTests.ShardHostTests"
 ENGINE_TARGETS = "Core Simulator Runtime Storage Transport"
 SMALL = "--traits Bench --scratch-path .build/bench"
-# Many fixed seeds of one mix. The regular stages keep the seeds that once failed, and ten of each mix.
-SWEEPS = "SeedsEndWell|distantSeeds|discordantSeeds|CircumstanceTests/eachIsMet|faultsMeetReplicasAtRest|LinkSetsOf|aRemovedMemberRunsBeside|AtFullSize|CannotCarryTheLoad|aSlowSnapshotSlows|LoadNearlyFills"
+# Many fixed seeds of one mix, and long stretches of simulated load: each takes a quarter of a minute of CPU time or more.
+# The regular stages keep the seeds that once failed, and three of each mix.
+SWEEPS = "|".join("""
+    SeedsEndWell distantSeeds discordantSeeds CircumstanceTests/eachIsMet faultsMeetReplicasAtRest LinkSetsOf aRemovedMemberRunsBeside AtFullSize
+    CannotCarryTheLoad aSlowSnapshotSlows LoadNearlyFills fifteenMembersLeave theLargestCommandsOnASlowLink OrderingTests/aCommandTakesTwoDelays
+    oneMachinesJump UnharmedByOneStalledDisk aSaveThatHangsStops aNewVersionWaitsForASave aFlippedBatchIsExecutedNowhere LargeSnapshotTests/membersTakeTurns
+    """.split())
 FOLLOWED = ".build/release/trireme simulate --steps --mix all --seeds {seeds} | Tests/Proof/accept.py"
 # Correct runs that are hard for the checker: a late answer of an ended epoch, a read through two epochs, a vote after a repair,
 # a frozen process that starts again.
@@ -96,14 +101,14 @@ REGULAR: list[Stage] = [
     *scripts("clocks", "processes"),
     Stage("tuning", "Tests/Tuning/check.sh", needs=("build",)),
     Stage("lint", "make lint", Load.COMPUTES),
-    Stage("mutants-check", "Tests/Mutants/run --check", Load.COMPUTES, ("build",)),
+    Stage("mutants-places", "Tests/Mutants/run --places", Load.COMPUTES),
     Stage("released-symbols", "python3 -B -m unittest discover -s Tests/Compatibility; Tests/Compatibility/symbols.py", Load.COMPUTES, ("build",),
           "compatibility"),
     Stage("docs", "Tests/links-in-docs.py && Tests/names-in-docs.py && Tests/capabilities.py", Load.COMPUTES, ("build",)),
     Stage("bench-types", "Tests/small-bench-types", Load.COMPUTES, ("build",)),
     Stage("proof", f"Tests/Proof/prove.py; Tests/Proof/sentences.py; python3 -m unittest discover -s Tests/Proof; {FOLLOWED.format(seeds=2)}; "
           f"{{ {ONCE_REFUSED} }} | Tests/Proof/accept.py", Load.COMPUTES, ("build",)),
-    Stage("seeds", ".build/release/trireme simulate --mix all --seed 201 --seeds 10", Load.COMPUTES, ("build",)),
+    Stage("seeds", ".build/release/trireme simulate --mix all --seed 201 --seeds 3", Load.COMPUTES, ("build",)),
 ]
 
 SIMULATE = ".build/release/trireme simulate"
@@ -131,10 +136,11 @@ LONG: list[Stage] = [
     real("examples", "make embedding-test"),
     real("small-bench", "Tests/EndToEnd/small-bench.sh"),
     slow(Load.COMPUTES, "sweeps", f"{SUITES} --filter '{SWEEPS}'", "build-suites"),
-    slow(Load.COMPUTES, "more-seeds", f"{SIMULATE} --mix all --seed 211 --seeds 20; {SIMULATE} --mix transfers --lists --seeds 200; "
+    slow(Load.COMPUTES, "more-seeds", f"{SIMULATE} --mix all --seed 204 --seeds 27; {SIMULATE} --mix transfers --lists --seeds 200; "
          f"{SIMULATE} --registers --seeds 500; {SIMULATE} --byzantine --seeds 5000", "build"),
     slow(Load.COMPUTES, "proof-rules", "Tests/Proof/prove.py --rules; Tests/Proof/search.py founding; Tests/Proof/search.py readmission; Tests/Proof/search.py progress"),
     slow(Load.COMPUTES, "followed", f"{FOLLOWED.format(seeds=15)}; {WALKS.format(walks=300)}", "build"),
+    slow(Load.COMPUTES, "mutants-check", "Tests/Mutants/run --check", "build"),
     slow(Load.COMPUTES, "refused-mutants", "Tests/Mutants/run --steps"),
     slow(Load.COMPUTES, "reference", "make docs", "build-suites"),
     slow(Load.ALONE, "counts", "make bench-check", "build"),

@@ -51,7 +51,7 @@ struct StateFileTests {
     }
 
     @Test(arguments: Story.allCases) func someCrashPoints(of story: Story) throws {
-        try story.tryPoints(seed: 1, every: 61)
+        try story.tryPoints(seed: 1, every: 181)
     }
     /// `make soak` tries all of them.
     @Test(arguments: Story.allCases) func crashPointsAtFullSize(of story: Story) throws {
