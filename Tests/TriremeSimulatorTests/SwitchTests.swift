@@ -163,6 +163,21 @@ import TriremeTransport
         #expect(cluster.report(of: 0).members[2].isVoting)
     }
 
+    /// The others could fill its log before its path shows any congestion, or while it pauses.
+    @Test(arguments: [(1, 0), (2, 0), (3, 0.015), (4, 0.015)] as [(UInt64, Double)])
+    func aSlowVoterIsWaitedForFromTheStart(seed: UInt64, pauseSeconds: Double) throws {
+        let cluster = try SwitchedCluster(
+            links(10_000, 10_000, 50, queueBytes: 150_000), snapshotBytes: 1 << 20, logMebibytes: 16, seed: seed
+        ) { $0.waitsForSlowMembers = true }
+        cluster.submit(at: 0..<3)
+        #expect(cluster.megabits(seconds: 0.05) < 150)
+        cluster.pause(2, seconds: pauseSeconds)
+        cluster.run(seconds: 2)
+        #expect((35..<105).contains(cluster.megabits(seconds: 1)))
+        settle(cluster)
+        #expect(cluster.sum(\.snapshotsInstalled) == 0)
+    }
+
     /// The port of the only member without clients carries the most.
     @Test func aFullPortAmongEqualOnesIsNotASlowLink() throws {
         let cluster = try SwitchedCluster(links(50, 50, 50, queueBytes: 150_000))

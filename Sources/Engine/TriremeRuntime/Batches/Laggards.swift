@@ -106,8 +106,9 @@ struct Laggards: ~Copyable {
         }
         // Without a disk there is little to catch up from.
         guard isDurable else { return false }
+        // Several lanes that each stay within their limit can together be so many slots ahead.
         let slotsBehind = core.learner.commitIndex - min(core.learner.commitIndex, status.pointee.commitIndex)
         return core.timeouts.silence(of: member, now: now) > core.timeouts.absence
-            || slotsBehind > UInt64(Limits.votesAheadSlots)
+            || !waitsForSlowMembers && slotsBehind > UInt64(Limits.votesAheadSlots)
     }
 }

@@ -187,9 +187,13 @@ struct PacketSender {
             full.insert(member)
         }
         let hasQuorum = full.isEmpty || terms.isQuorum(open)
-        for member in full.subtracting(unheeded)
-        where hasQuorum && paths[member.index].holdsGroupBack(quorumRoundTrip: roundTrip, now: now) {
-            brakes.insert(member)
+        for member in full.subtracting(unheeded) where hasQuorum {
+            // A new path shows congestion only after some round trips. A fast quorum would be megabytes ahead by then.
+            let waits: Bool =
+                terms.waitsForSlowMembers
+                ? paths[member.index].isWorthWaitingFor(now: now)
+                : paths[member.index].holdsGroupBack(quorumRoundTrip: roundTrip, now: now)
+            if waits { brakes.insert(member) }
         }
         guard hasQuorum, brakes.isEmpty else {
             for member in hasQuorum ? brakes : full { noteBottleneck(member, now) }

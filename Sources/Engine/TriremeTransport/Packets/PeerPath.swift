@@ -91,11 +91,14 @@ struct PeerPath {
         if index == Flow.direct.rawValue { recentLoss.direct = averaged(recentLoss.direct) }
     }
 
+    /// Whether a full window will open again soon: the member answers, and its link carries something.
+    func isWorthWaitingFor(now: UInt64) -> Bool { now < quietAt && !window.gap.isHopeless(now: now) }
+
     /// Whether the group waits for this member although a quorum has room. The window of a distant member opens only once in its long round trip.
     /// So one stray loss there must not make a near quorum wait.
     func holdsGroupBack(quorumRoundTrip: UInt64, now: UInt64) -> Bool {
         let isDistant = window.delay.leastRoundTrip > Double(2 * quorumRoundTrip + 1_000_000)
-        return now < quietAt && !window.gap.isHopeless(now: now)
+        return isWorthWaitingFor(now: now)
             && (isDistant ? window.isOverloaded(now: now) : window.isCongested(now: now))
     }
 
