@@ -25,10 +25,12 @@ extension ReplicaCore {
         var able = MemberSet()
         for member in membership.acceptors {
             let flags = status(of: member).pointee.flags
+            // An idle cluster decides nothing either. A member in a later epoch shows that the others have just decided a change.
+            let onlyObserves = flags.contains(.observes) && status(of: member).pointee.epoch <= epoch
             let isLost =
                 member == me
                 ? recalling.mayHaveLostVows || (isStandingStill && isForgetful)
-                : flags.contains(.hasForgotten) || (isStandingStill && flags.contains(.observes))
+                : flags.contains(.hasForgotten) || (isStandingStill && onlyObserves)
             if !isLost { able.insert(member) }
         }
         guard able != membership.acceptors else { return false }

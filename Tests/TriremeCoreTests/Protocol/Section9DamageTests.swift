@@ -134,6 +134,20 @@ import TriremeCore
         #expect(single.core.learner.commitIndex == 0)
         #expect(single.core.decidedEntry(1) == nil)
     }
+    // The others' statuses may arrive before the decision with which their epoch began.
+    @Test(arguments: [(1, true), (2, false)] as [(UInt32, Bool)])
+    func aChangeAfterAnIdleTimeIsNoLostQuorum(epoch: UInt32, isLost: Bool) {
+        let single = Single()
+        single.turn(milliseconds: 600_000)
+        for member in 1...2 {
+            single.status(from: member) {
+                $0.epoch = epoch
+                if isLost { $0.flags.insert(.observes) }
+            }
+        }
+        let found = single.core.isQuorumLost
+        #expect(found == isLost)
+    }
     // A lost batch is no lost promise: its name and digest are in the log, so nobody's memory exposes it.
     @Test func theOthersMemoryDoesNotExposeIt() {
         let single = logged(isAnswered: false)
