@@ -97,3 +97,15 @@ echo verify >&"${WRITES[1]}"
 read -r verdict <&"${WRITES[0]}"
 wait "$CLIENT_PID" || die "encryption: acknowledged writes are missing, or no order explains what clients saw: $verdict"
 say "encryption: a wrong key is named, and a machine with the right one joins; $verdict"
+
+# A replica that hears no majority takes any key file, so it must not try a refused one again.
+taken() { grep -c 'read the key file again' "$WORK/host-2.log" || true; }
+before=$(taken)
+cp "$WORK/other.key" "$WORK/cluster.key"
+expect 2 "this replica has refused its key file"
+stop 1
+stop 3
+# The others' confirmations last 3 s, and refused certificates are tried again every 5 s.
+sleep 9
+[ "$(taken)" = "$before" ] || die "encryption: a replica without a majority has taken a refused key file"
+say "encryption: a refused key file stays refused"

@@ -86,6 +86,7 @@ eventually 30 test -S notify
 NOTIFY_SOCKET=$WORK/notify launch 0 one.log "${SERVE[@]}" --log-level warning
 soon READY=1 cat notify.log
 says '^1$' "$TRIREME" call "$AT" --authority member.pem --user first --secret-file first.secret "$(add mail 1)"
+refuses 'TLS.*--authority' "$TRIREME" follow "$AT" --tls
 "$TRIREME" user add users second --permission write >second.secret
 "$TRIREME" user remove users first
 soon '^2$' "$TRIREME" call "$AT" --authority member.pem --user second --secret-file second.secret "$(add mail 2)"

@@ -64,7 +64,7 @@ struct Call: ParsableCommand {
             }
         } catch {
             let mayBeExecuted = [.outcomeUnknown, .replyDropped].contains((error as? TriremeError)?.code)
-            throw fail("call", error, code: mayBeExecuted ? 3 : 1)
+            throw fail("call", options.advising(error), code: mayBeExecuted ? 3 : 1)
         }
     }
 

@@ -60,7 +60,7 @@ struct Follow: ParsableCommand {
                 }
             }
         } catch {
-            throw fail("follow", error)
+            throw fail("follow", options.advising(error))
         }
     }
 

@@ -49,6 +49,22 @@ import TriremeServer
         withExtendedLifetime(cluster) {}
     }
 
+    @Test(arguments: [true, false]) func listeningWithoutAnAddressNeedsAClientPort(hasPort: Bool) async throws {
+        let cluster = TestCluster(members: 1, durability: .memory)
+        // The cluster has this number to itself, and uses it only for UDP.
+        let port = cluster.configuration.group.port
+        cluster.configuration.members[0].clientPort = hasPort ? port : nil
+        let replica = try #require(try await cluster.listen().replicas[0])
+        guard hasPort else {
+            #expect(await code { try replica.listen() } == .invalidConfiguration)
+            return
+        }
+        cluster.listeners[0] = try replica.listen()
+        let client = try RemoteClient(RemoteSettings(addresses: ["127.0.0.1:\(port)"]))
+        try await onThread { try client.connect(timeout: .seconds(200)) }
+        withExtendedLifetime(cluster) {}
+    }
+
     @Test func aClientFollowsAClusterThatLeavesItsFirstMemberBehind() async throws {
         let cluster = try await TestCluster(members: 1, durability: .memory).listen()
         let founder = cluster.replicas[0]!

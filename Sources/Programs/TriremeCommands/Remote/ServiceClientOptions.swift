@@ -24,6 +24,14 @@ struct ServiceClientOptions: ParsableArguments {
         try credentials.check()
     }
 
+    /// The client's own sentence says what is missing, and knows no options.
+    func advising(_ error: any Error) -> any Error {
+        guard let error = error as? TriremeError, error.code == .unauthenticated else { return error }
+        return TriremeError(
+            error.code,
+            "\(error.message); the options for that are --tls, --authority, --user, --certificate and --private-key")
+    }
+
     func settings(for service: ServiceAddress) throws -> RemoteSettings {
         var settings: RemoteSettings = try credentials.settings(
             for: service.addresses.split(separator: ",").map(String.init), usesTLS: tls)

@@ -74,7 +74,8 @@ final class ServeSignals {
             }
             return
         }
-        let outcome = refusals.isEmpty ? "the files were read again" : "not all files could be read again"
+        let files: String = hasKeys && !withKeys ? "files of users and TLS" : "files"
+        let outcome = refusals.isEmpty ? "the \(files) were read again" : "not all \(files) could be read again"
         logger.info("\(cause): \(outcome); in use: \(inUse.joined(separator: " and "))")
     }
 }
