@@ -4,7 +4,8 @@ import os
 import time
 from pathlib import Path
 
-LOOK_SECONDS = 1.0
+# A look reads all of /proc. One a second for each stage took a twentieth of a core.
+LOOK_SECONDS = 5.0
 
 
 def stat(task: Path) -> list[bytes]:
@@ -35,15 +36,16 @@ def usage(root: int) -> tuple[float, bool]:
 class StageClock:
     """While a stage sleeps, all time counts. While it wants a CPU, only the CPU time that it gets counts."""
 
-    def __init__(self, process: int) -> None:
+    def __init__(self, process: int, timeout_seconds: float) -> None:
         self._process = process
+        self._look_seconds = min(LOOK_SECONDS, timeout_seconds / 3)
         self._looked_at = time.monotonic()
         self._cpu_seconds = 0.0
         self._seconds = 0.0
 
     def seconds(self) -> float:
         passed = time.monotonic() - self._looked_at
-        if passed >= LOOK_SECONDS:
+        if passed >= self._look_seconds:
             cpu_seconds, wants_cpu = usage(self._process)
             self._seconds += min(passed, max(0, cpu_seconds - self._cpu_seconds)) if wants_cpu else passed
             self._looked_at, self._cpu_seconds = self._looked_at + passed, cpu_seconds

@@ -45,7 +45,7 @@ class Job:
             self._process = subprocess.Popen(
                 [*priority, "bash", "-eo", "pipefail", "-c", stage.command], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 preexec_fn=os.setpgrp)
-        self._clock = StageClock(self._process.pid)
+        self._clock = StageClock(self._process.pid, stage.timeout_seconds)
 
     def result(self) -> Result | None:
         seconds, cpu_before = time.monotonic() - self._begin, cpu_seconds_of_children()

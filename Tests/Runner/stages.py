@@ -11,12 +11,13 @@ ENGINE_PARTS = r"^Trireme(Runtime|Storage|Transport)Tests\."
 HOSTS = "TriremeTests.ShardHostTests"
 ENGINE_TARGETS = "Core Simulator Runtime Storage Transport"
 SMALL = "--traits Bench --scratch-path .build/bench"
-# Many fixed seeds of one mix, and long stretches of simulated load: each takes a quarter of a minute of CPU time or more.
+# Many fixed seeds of one mix, and long stretches of simulated load: each takes about ten seconds of CPU time or more.
 # The regular stages keep the seeds that once failed, and three of each mix.
 SWEEPS = "|".join("""
     SeedsEndWell distantSeeds discordantSeeds CircumstanceTests/eachIsMet faultsMeetReplicasAtRest LinkSetsOf aRemovedMemberRunsBeside AtFullSize
     CannotCarryTheLoad aSlowSnapshotSlows LoadNearlyFills fifteenMembersLeave theLargestCommandsOnASlowLink OrderingTests/aCommandTakesTwoDelays
     oneMachinesJump UnharmedByOneStalledDisk aSaveThatHangsStops aNewVersionWaitsForASave aFlippedBatchIsExecutedNowhere LargeSnapshotTests/membersTakeTurns
+    WhoseClocksStoodStill AfterAPauseOfAll mixesDrawTheSwitch noMemberCountsAsSlowOnEqualLinks twoNearOriginsLeave damageThatTheStateMachineFinds
     """.split())
 FOLLOWED = ".build/release/trireme simulate --steps --mix all --seeds {seeds} | Tests/Proof/accept.py"
 # Correct runs that are hard for the checker: a late answer of an ended epoch, a read through two epochs, a vote after a repair,
@@ -123,7 +124,7 @@ LONG: list[Stage] = [
     Stage("upgrade", "Tests/EndToEnd/upgrade.sh", Load.ALONE, ("build", "build-older"), "long-processes", HOUR),
     real("byzantine-upgrade", "Tests/EndToEnd/consortium-upgrade.sh", "build-older"),
     real("lossy-upgrade", "Tests/EndToEnd/switch.sh upgrade", "build-older"),
-    real("released-programs", "for part in swift languages large-data in-flight archives; do Tests/Compatibility/run $part; done", "build-suites"),
+    real("released-programs", "for part in swift languages older-data large-data in-flight archives; do Tests/Compatibility/run $part; done", "build-suites"),
     real("registers", "Tests/EndToEnd/registers.sh"),
     real("kept", "Tests/EndToEnd/kept.sh; Tests/Chaos/kept.py --seed 1"),
     real("addresses", "Tests/EndToEnd/addresses.sh; Tests/Kernel/run 6.1 router"),
