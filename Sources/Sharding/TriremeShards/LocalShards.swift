@@ -18,6 +18,8 @@ final class LocalShards: Sendable {
         var isEnding: Bool = false
         /// The shards that have left this host, until their replicas have ended.
         var dismissed: Set<Int> = []
+        /// One restart of a shard runs at a time, since a second one would stop the replica that the first has started.
+        var restarting: Set<Int> = []
     }
 
     let start: HostStart
@@ -106,6 +108,12 @@ final class LocalShards: Sendable {
         try await awayFromTasks { [supervisor, present] in
             Result { () throws(TriremeError) in try supervisor.list([part], of: present) }
         }.get()
+        // A removed host keeps its last plan. The steward discards whatever was just listed.
+        guard base.store.directory?.hasRemoved(host: base.id) != true else {
+            throw TriremeError(
+                .stopped,
+                "shard \(part.shard) was not started, since host \(base.id) has left the cluster: use another host")
+        }
         if let error = await run(part, intent) { throw error }
     }
 
@@ -114,11 +122,17 @@ final class LocalShards: Sendable {
         // Without a front, the start itself stops the former replica, and waits.
         guard front != nil else { return try await start(shard, joins: joins) }
         let ended = TriremeError(
-            .stopped, "shard \(shard) was not restarted: the call was cancelled, or the shard leaves this host")
+            .stopped,
+            "the restart of shard \(shard) has not finished: the call was cancelled, or the shard leaves this host")
+        while !state.withLock({ $0.restarting.insert(shard).inserted }) {
+            do { try await Task.sleep(for: .milliseconds(10)) } catch { throw ended }
+        }
+        defer { state.withLock { _ = $0.restarting.remove(shard) } }
         _ = try await part(of: shard, joins: joins)
+        // A cancellation counts only before the stop, since nobody else would start the shard again.
+        guard !Task.isCancelled else { throw ended }
         // One that has failed keeps its claim for a moment.
         if supervisor[shard]?.isStarting == false { await stop(shard: shard) }
-        guard !Task.isCancelled, supervisor[shard]?.isLeaving != true else { throw ended }
         // With a new plan, since the directory may have taken the shard away meanwhile.
         try await start(shard, joins: joins)
         while let status = supervisor[shard], status.isClaimed, !status.isServing, !Task.isCancelled {

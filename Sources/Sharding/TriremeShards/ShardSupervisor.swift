@@ -148,7 +148,9 @@ package final class ShardSupervisor: Sendable {
             guard let directory = state.directory else { throw stopped }
             let number = state.nextIncarnation()
             state.placed.insert(part.directory)
-            state.slots[part.shard] = Slot(status: Status(id: part.shard), incarnation: number, former: last?.replica)
+            // The new replica of a leaving shard may end as removed before the steward looks again.
+            let status = Status(id: part.shard, isLeaving: last?.status.isLeaving ?? false)
+            state.slots[part.shard] = Slot(status: status, incarnation: number, former: last?.replica)
             return Incarnation(part: part, intent: intent, number: number, supervisor: self, directory: directory)
         }
     }

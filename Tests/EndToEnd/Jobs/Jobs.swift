@@ -65,6 +65,20 @@ struct Jobs: TimedService, ShardedService {
         let former: Replica? = host.raw.replicas[1]
         try await host.raw.restart(shard: 1)
         guard let present = host.raw.replicas[1], present !== former else { throw Failure() }
+        // Neither two calls at once nor a cancelled one leave the shard stopped.
+        try await withThrowingDiscardingTaskGroup { group in
+            for delay in [0, 10] {
+                group.addTask {
+                    try await Task.sleep(for: .milliseconds(delay))
+                    try await host.raw.restart(shard: 1)
+                }
+            }
+        }
+        await Task {
+            withUnsafeCurrentTask { $0?.cancel() }
+            try? await host.raw.restart(shard: 1)
+        }.value
+        guard host.raw.replicas[1] != nil else { throw Failure() }
     }
 
     /// - Parameter endpoint: asking for it throws if the cluster has the other kind.
