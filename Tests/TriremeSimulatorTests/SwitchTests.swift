@@ -178,6 +178,19 @@ import TriremeTransport
         #expect(cluster.sum(\.snapshotsInstalled) == 0)
     }
 
+    /// For seconds, the member lacks only a few dozen of the quiet lane's batches.
+    @Test func aQuietLaneDoesNotWaitForALongCatchUp() throws {
+        let cluster = try SwitchedCluster(links(10, 10, 10), logMebibytes: 256) { $0.waitsForSlowMembers = true }
+        cluster.drop { _, from, to in from == 2 || to == 2 }
+        cluster.offer(at: 0, commandsPerSecond: 100, bytes: 4_000)
+        cluster.offer(at: 1, commandsPerSecond: 5, bytes: 100)
+        cluster.run(seconds: 18)
+        cluster.drop(where: nil)
+        cluster.run(seconds: 0.5)
+        #expect(cluster.latencies(seconds: 8).longest < 500_000_000)
+        #expect(cluster.sum(\.snapshotsInstalled) == 0)
+    }
+
     /// The port of the only member without clients carries the most.
     @Test func aFullPortAmongEqualOnesIsNotASlowLink() throws {
         let cluster = try SwitchedCluster(links(50, 50, 50, queueBytes: 150_000))

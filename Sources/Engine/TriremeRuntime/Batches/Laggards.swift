@@ -106,9 +106,10 @@ struct Laggards: ~Copyable {
         }
         // Without a disk there is little to catch up from.
         guard isDurable else { return false }
-        // Several lanes that each stay within their limit can together be so many slots ahead.
         let slotsBehind = core.learner.commitIndex - min(core.learner.commitIndex, status.pointee.commitIndex)
-        return core.timeouts.silence(of: member, now: now) > core.timeouts.absence
-            || !waitsForSlowMembers && slotsBehind > UInt64(Limits.votesAheadSlots)
+        // Lanes that all wait at their limit can together be so far ahead. Only a member that has been away lacks more.
+        let slotsOfWaitingLanes = UInt64(core.membership.all.count) * (limit + window + 1)
+        let slotsMaximum = max(UInt64(Limits.votesAheadSlots), waitsForSlowMembers ? slotsOfWaitingLanes : 0)
+        return core.timeouts.silence(of: member, now: now) > core.timeouts.absence || slotsBehind > slotsMaximum
     }
 }
