@@ -95,10 +95,10 @@ private final class World {
     var order: [UInt64] = []
     var waitsForLocks = false
 
-    init(seed: UInt64) {
+    init(seed: UInt64, reportsSessionEnd: Bool = true) {
         dice = Dice(state: seed)
         var settings = RemoteSettings(addresses: [])
-        settings.outstanding = 200
+        (settings.outstanding, settings.reportsSessionEnd) = (200, reportsSessionEnd)
         conversation = Conversation(settings)
     }
 
@@ -290,8 +290,9 @@ private final class World {
         #expect(world.model.executions == [0: 1, 3: 1])
     }
 
-    @Test func aKeepAliveDoesNotMoveACommandInDoubtToANewSession() throws {
-        let world = World(seed: 0)
+    /// A host's client for other hosts renews its session without telling anybody.
+    @Test(arguments: [true, false]) func aKeepAliveDoesNotMoveACommandInDoubtToANewSession(reportsEnd: Bool) throws {
+        let world = World(seed: 0, reportsSessionEnd: reportsEnd)
         func write() { _ = world.conversation.write(to: world.requests, now: world.now, clock: ReplicaClock()) }
         func settle() throws {
             while try world.model.serve(world.requests, to: world.answers) {}

@@ -212,6 +212,18 @@ private func secondEpoch(since: Generation = Generation(epoch: 7, counter: 1), a
         single.append(batch(0, 1))
         #expect(single.turn(milliseconds: 1).proposals.isEmpty)
     }
+    // The entry lies beyond the slots that the candidate proposes at once.
+    @Test func norDoesItOpenSlotsBehindOtherMembersThatItProposesLater() {
+        let single = Single(ordering: .fast)
+        let ballot = single.stand()
+        _ = single.turn()
+        single.durable()
+        let slot = UInt64(Limits.undecidedSlots) + 2
+        single.sendPromise(
+            ballot, from: 1, votes: [ReportedVote(slot: slot, ballot: b(1, 1), half: .classic, entry: secondEpoch())])
+        #expect(single.turn(milliseconds: 1).proposals.count == Limits.undecidedSlots && ballot.kind == .fast)
+        #expect(single.core.takeStatus().anyFrom == 0)
+    }
     // ◆ It votes and promises in the new epoch only when its log holds everything before it.
     @Test func nobodyTakesPartWithoutWhatLiesBefore() {
         let single = Single()

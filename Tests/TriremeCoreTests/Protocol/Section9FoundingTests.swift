@@ -36,6 +36,16 @@ private func founder(_ id: Int, of founders: Int = 3, _ stored: ClusterHistory =
         #expect(member.wanted == .init(.pledged, id: 7))
     }
 
+    @Test func aFounderThatJoinsAnotherHistoryDoesNotVote() throws {
+        var core = ReplicaCore(
+            CoreConfiguration(quorums: try .standard(members: 3), me: ReplicaID(0)), isForgetful: false, seed: 1)
+        core.finishRecovery(generation: Generation(epoch: 1, counter: 1))
+        let wasForgetful = core.isForgetful
+        core.note(.joins(as: Generation(epoch: 9, counter: 1)))
+        let isForgetful = core.isForgetful
+        #expect(!wasForgetful && isForgetful)
+    }
+
     @Test func aPledgeOutlastsARestart() {
         var member = founder(1, .init(.pledged, id: 7), nonce: 5)
         member.noteHistory(7)

@@ -11,8 +11,10 @@ import TriremeStateMachine
     private final class Client: Nothing {
         private let ports = ClientGateway(
             pool: BufferPool(batchBytes: 4_096, own: 4, receive: 1, reserve: 1), windowBatches: 4, wake: {})
-        private lazy var reader = PortClient(port: ports.makePort(capacity: 4_096)!, capacity: 4_096)
+        private lazy var reader = PortClient(
+            port: ports.makePort(capacity: 4_096, readsPrecede: precedes)!, capacity: 4_096)
         private var sink: (any AnswerSink)?
+        var precedes = ReadQueue.Precedence.allCommands
         var hasCommand = false
         /// The read comes in the same moment as the command, after the turn has looked for reads.
         var readsWithCommand = false
@@ -124,8 +126,9 @@ import TriremeStateMachine
         #expect(client.events == ["read", "command"])
     }
 
-    @Test func aCommandWaitsForAnAnswerThatMayHaveExpired() throws {
+    @Test(arguments: [true, false]) func aCommandWaitsForAnAnswerThatMayHaveExpired(readsPrecede: Bool) throws {
         let client = Client()
+        client.precedes = readsPrecede ? .allCommands : .nothing
         let bench = try EngineLivesTests.Bench(base.formatted(), base, service: client)
         client.read()
         bench.turns(1)

@@ -54,6 +54,19 @@ import TriremeRuntime
         #expect(cluster.run() == [.refused(.stalled(nil))])
     }
 
+    @Test func aRefusalWaitsForTheOutcomesOfEarlierCommands() {
+        tell(.unknown(.noQuorum))
+        client.send(one)
+        let first = replica.sealAll()
+        client.send(one, after(50))
+        #expect(replica.sealAll().isEmpty)
+        replica.now += 2_000_000_000
+        #expect(replica.sealAll().isEmpty && client.outcomes().isEmpty)
+        cluster.order(first)
+        let outcomes = cluster.run() + cluster.run()
+        #expect(outcomes.first?.reply == [1, 1] && outcomes.dropFirst() == [.refused(.stalled(nil))])
+    }
+
     @Test(arguments: [8, 20_000]) func aLocalDeadlineCountsFromItsSubmission(bytes: Int) {
         for (time, isExecuted) in [(1_030, true), (1_031, false)] as [(UInt64, Bool)] {
             client.send(Scribe.command(1, bytes: bytes), after(50))
