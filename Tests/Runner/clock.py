@@ -4,7 +4,7 @@ import os
 import time
 from pathlib import Path
 
-# A look reads all of /proc. One a second for each stage took a twentieth of a core.
+# A look reads all of /proc, so frequent ones take CPU time from the stages.
 LOOK_SECONDS = 5.0
 
 
